@@ -71,31 +71,36 @@ class Plugin:
         self._host.limit(2 * self._request.timeout_s + SPARE_S)
 
     def add(self) -> Json:
-        """Attach a container, and return once its flows are installed. On failure, the attachment is removed as far as
-        possible.
+        """Attach a container, and return once its flows are installed.
+
+        On failure, the attachment is removed as far as possible.
         """
         request = self._request
         attachment = request.attachment
         wishes = request.wishes
-        _ = request.previous
+        _ = request.previous  # Refuse an invalid "prevResult" before anything is changed.
         container = self._container()
         if container.link(attachment.interface):
             raise CniError(errors.IN_USE, f"the container has an interface {attachment.interface} already")
         wiring = self._wiring()
         here = self._host.namespace()
         bridge.check_joined(wiring.chassis)
+
         # After a host crash, the runtime can add a container again without a DEL, so remove the remains of its earlier
         # attachment.
         wiring.remove_earlier(attachment)
         wiring.reclaim(but=gateway_of(wishes.switch) if wishes.host_gateway else None)
+
         switch = northbound.find_switch(self._northbound, wishes.switch)
         mtu = mtu_for(here, wiring.chassis, switch, wishes.mtu)
         routes = routes_for(switch, wishes.routes)
         wiring.check_wishes(attachment, switch, wishes)
+
         self._restart_clock()
         gateways = wiring.attach_host(switch, mtu) if wishes.host_gateway else switch.gateways
         if wishes.host_gateway or wishes.routes is None:
             routes += default_routes(gateways)
+
         self._restart_clock()
         with wiring.undoing(attachment):
             lease = wiring.attach(attachment, request.namespace, switch, wishes, mtu)
@@ -104,19 +109,22 @@ class Plugin:
             peer = here.link(attachment.device)
             if peer is None:
                 raise CniError(errors.IO_FAILURE, f"the container's {attachment.interface} is gone")
+
         outer = {"name": attachment.device, "mac": peer.mac, "mtu": mtu}
         inner = {"name": attachment.interface, "mac": lease.mac, "mtu": mtu, "sandbox": request.namespace}
         return result_of(request, [outer, inner], gateways, lease, routes)
 
     def delete(self) -> None:
-        """Remove the existing parts of an attachment. The namespace is not needed, because deleting either end deletes
-        a veth pair.
+        """Remove the existing parts of an attachment.
+
+        The namespace is not needed, because deleting either end deletes a veth pair.
         """
         attachment = self._request.attachment
         self._wiring().detach(attachment)
 
     def collect(self) -> None:
         """The GC command: remove this host's attachments to the network, except those that the runtime lists as valid.
+
         If one removal fails, the others are still tried. Without a list, only the attachments of containers that no
         longer exist are removed.
         """
@@ -143,63 +151,60 @@ class Plugin:
         return self._wiring().reclaim(checks_names=True)
 
     def check(self) -> None:
-        """The CHECK command: compare an attachment with the result of its ADD, and look for other faults that break the
-        container's connectivity.
-        """
-        if differences := "; ".join(
-            self._differences(self._request.attachment, self._request.previous, self._container())
-        ):
-            raise CniError(errors.NOT_AS_ADDED, differences)
+        """The CHECK command: compare an attachment with the result of its ADD, and look for faults of the network."""
+        request = self._request
+        differences = list(self._differences(request.attachment, request.previous, self._container()))
+        if differences:
+            raise CniError(errors.NOT_AS_ADDED, "; ".join(differences))
 
     def _differences(self, attachment: Attachment, result: Json, container: Namespace) -> Iterator[str]:
+        """Describe how an attachment differs from the `result` of its ADD."""
         name = attachment.interface
         device = attachment.device
-        index = next(
-            (
-                index
-                for index, entry in enumerate(result["interfaces"])
-                if entry.get("name") == name and entry.get("sandbox")
-            ),
-            None,
-        )
-        if index is None:
-            raise CniError(errors.INVALID_CONFIG, f'"prevResult" has no interface {name} in a sandbox')
+        index = _interface_index(result, name)
         link = container.link(name)
         peer = self._host.namespace().link(device)
-        if not (link and peer and link.is_up and peer.is_up):
-            yield f"{name} or its peer {device} is {'down' if link and peer else 'missing'}"
+        if not link or not peer:
+            yield f"{name} or its peer {device} is missing"
             return
+        if not link.is_up or not peer.is_up:
+            yield f"{name} or its peer {device} is down"
+            return
+
+        inner = result["interfaces"][index]
         outer: Json = next((entry for entry in result["interfaces"] if entry.get("name") == device), {})
-        for end, mtu, entry in ((name, link.mtu, result["interfaces"][index]), (device, peer.mtu, outer)):
+        for end, mtu, entry in ((name, link.mtu, inner), (device, peer.mtu, outer)):
             # Results before version 1.1.0 have no MTU.
             if entry.get("mtu") and entry["mtu"] != mtu:
                 yield f"{end} has the MTU {mtu} instead of {entry['mtu']}"
-        addresses = [str(entry.get("address")) for entry in result["ips"] if entry.get("interface") == index]
+
+        ip_entries = [entry for entry in result["ips"] if entry.get("interface") == index]
+        addresses = [str(entry.get("address")) for entry in ip_entries]
         present = container.addresses(name)
-        yield from (f"{name} lacks the address {address}" for address in addresses if address not in present)
-        subnets = [ip_interface(address).network for address in addresses if address in present]
+        for address in addresses:
+            if address not in present:
+                yield f"{name} lacks the address {address}"
+
         # The result also lists other plugins' routes, so check only routes whose gateway is in a subnet of this
         # interface.
-        routes = {
-            Route(str(entry.get("dst")), str(entry.get("gw"))) for entry in result["routes"] if "table" not in entry
-        }
+        subnets = [ip_interface(address).network for address in addresses if address in present]
+        main_table = [entry for entry in result["routes"] if "table" not in entry]
+        routes = {Route(str(entry.get("dst")), str(entry.get("gw"))) for entry in main_table}
         for route in routes.difference(container.routes(name)):
             if any(northbound.is_in(route.gateway, subnet) for subnet in subnets):
                 yield f"{name} lacks the route to {route.destination}"
-        gateways = {
-            str(entry["gateway"]) for entry in result["ips"] if entry.get("interface") == index and entry.get("gateway")
-        }
-        yield from self._outages(attachment, link.mac, {address.partition("/")[0] for address in addresses}, gateways)
+
+        ips = {address.partition("/")[0] for address in addresses}
+        gateways = {str(entry["gateway"]) for entry in ip_entries if entry.get("gateway")}
+        yield from self._outages(attachment, link.mac, ips, gateways)
 
     def _outages(self, attachment: Attachment, mac: str, addresses: set[str], gateways: set[str]) -> Iterator[str]:
-        """Describe the faults outside the container. `ovn-installed` stays set when a daemon dies, so the daemons are
-        queried directly.
-        """
-        yield from (
-            f"{daemon} {NO_ANSWER}"
-            for daemon in ("ovs-vswitchd", "ovn-controller")
-            if self._host.ask(daemon, "version") is None
-        )
+        """Describe the faults outside the container."""
+        # `ovn-installed` stays set when a daemon dies, so query the daemons directly.
+        for daemon in ("ovs-vswitchd", "ovn-controller"):
+            if self._host.ask(daemon, "version") is None:
+                yield f"{daemon} {NO_ANSWER}"
+
         wiring = self._wiring()
         port = attachment.port(wiring.chassis.name)
         device = attachment.device
@@ -212,6 +217,7 @@ class Plugin:
             yield f"the port security of logical port {port} does not allow {' '.join(blocked)}"
         if not self._local.rows("Interface", "name", named(device), having({"iface-id": port, **bridge.INSTALLED})):
             yield f"ovn-controller has not installed the flows for {device}"
+
         switch = northbound.switch_of(self._northbound, port)
         own = wiring.host_addresses(switch).values()
         for gateway in sorted(gateways.difference(switch.routers, own)):
@@ -228,9 +234,9 @@ class Plugin:
         if self._host.ask("ovs-vswitchd", "version") is None:
             raise CniError(errors.LIMITED_CONNECTIVITY, f"ovs-vswitchd {NO_ANSWER}")
         if (state := self._host.ask("ovn-controller", "connection-status")) != "connected":
-            raise CniError(
-                errors.NOT_AVAILABLE, f"ovn-controller {'has no southbound database' if state else NO_ANSWER}"
-            )
+            fault = "has no southbound database" if state else NO_ANSWER
+            raise CniError(errors.NOT_AVAILABLE, f"ovn-controller {fault}")
+
         try:
             wiring = self._wiring()
             bridge.check_joined(wiring.chassis)
@@ -259,8 +265,9 @@ COMMANDS: dict[str, tuple[Callable[[Plugin], Json | None], str]] = {
 
 
 def _add_route(container: Namespace, name: str, route: Route) -> bool:
-    """Add a route unless there is already one to its destination; returns whether it was added. So a container in
-    several networks keeps its first default route.
+    """Add a route unless there is already one to its destination; returns whether it was added.
+
+    So a container in several networks keeps its first default route.
     """
     try:
         container.add_route(name, route)
@@ -269,22 +276,32 @@ def _add_route(container: Namespace, name: str, route: Route) -> bool:
     return True
 
 
+def _interface_index(result: Json, name: str) -> int:
+    """The position of a container's interface in the result of ADD."""
+    for index, entry in enumerate(result["interfaces"]):
+        if entry.get("name") == name and entry.get("sandbox"):
+            return index
+    raise CniError(errors.INVALID_CONFIG, f'"prevResult" has no interface {name} in a sandbox')
+
+
 def run(env: Mapping[str, str], data: bytes, host: Host, out: Writer) -> int:
-    """Run the command in CNI_COMMAND with the configuration `data`, and write the JSON answer to `out`; returns the
-    exit status.
+    """Run the command in CNI_COMMAND with the configuration `data`, and write the JSON answer to `out`.
+
+    Returns the exit status.
     """
     command = env.get("CNI_COMMAND", "")
     version = VERSIONS[-1]
     status = 0
+    answer: Json | None
     try:
         # Runtimes for versions before 1.0.0 may send nothing with VERSION.
-        request = Request(env, {} if command == "VERSION" and not data.strip() else decode(data))
+        config = {} if command == "VERSION" and not data.strip() else decode(data)
+        request = Request(env, config)
         version = request.version or version
-        answer = (
-            {"cniVersion": version, "supportedVersions": VERSIONS}
-            if command == "VERSION"
-            else _carry_out(command, request, host, env)
-        )
+        if command == "VERSION":
+            answer = {"cniVersion": version, "supportedVersions": VERSIONS}
+        else:
+            answer = _carry_out(command, request, host, env)
     except FAILURES as error:
         failure = as_cni_error(error)
         answer = {"cniVersion": version, "code": failure.code, "msg": str(failure)}

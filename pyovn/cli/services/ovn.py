@@ -48,82 +48,102 @@ PEERS = {
 
 def server(name: str, settings: Settings) -> Daemon:
     """The ovsdb-server for one of `SCHEMAS`, such as "nb"."""
-    database, table, client = SCHEMAS[name]
-    get = {
-        key.removeprefix(f"db-{name}-"): value
-        for key, value in settings.options.items()
-        if key.startswith(f"db-{name}-")
-    }
+    _, _, client = SCHEMAS[name]
+    prefix = f"db-{name}-"
+    options = {key.removeprefix(prefix): value for key, value in settings.options.items() if key.startswith(prefix)}
     is_relay = name == "sb-relay"
-    is_cluster, is_backup = (bool(get[option]) and not is_relay for option in ("cluster-local-addr", "sync-from-addr"))
-    command = [settings["cluster-server"] if is_cluster else "ovsdb-server", *settings[f"ovn-{name}-log"].split()]
-    command += [
-        f"--log-file={settings[f'ovn-{name}-logfile']}",
-        f"--pidfile={get['pidfile']}",
-        f"--unixctl={get['ctrl-sock']}",
-    ]
-    command += [f"--config-file={get['config-file']}"] if get["config-file"] else [f"--remote=punix:{get['sock']}"]
+    is_cluster = bool(options["cluster-local-addr"]) and not is_relay
+    is_backup = bool(options["sync-from-addr"]) and not is_relay
+
+    command = tuple(_server_command(name, settings, options, is_cluster=is_cluster, is_backup=is_backup))
+    file = None if is_relay else _database_file(name, settings, options, is_cluster=is_cluster)
+
+    # A server that gets its data from another one must not initialize the database.
+    joins_cluster = is_cluster and bool(options["cluster-remote-addr"])
+    init: tuple[str, ...] = ()
+    if not (is_relay or is_backup or joins_cluster):
+        init = (client, "--no-leader-only", f"--db=unix:{options['sock']}", "init")
+
+    return Daemon(
+        f"ovsdb-server-{name}",
+        command,
+        options["pidfile"],
+        settings[f"ovn-{name}-logfile"],
+        options["ctrl-sock"],
+        user=settings["ovn-user"],
+        file=file,
+        init=init,
+    )
+
+
+def _server_command(
+    name: str, settings: Settings, options: dict[str, str], *, is_cluster: bool, is_backup: bool
+) -> Iterator[str]:
+    """The words of a server's command line. `options` are its `--db-NAME-*` options, without that prefix."""
+    database, table, _ = SCHEMAS[name]
+    config_file = options["config-file"]
+    yield settings["cluster-server"] if is_cluster else "ovsdb-server"
+    yield from settings[f"ovn-{name}-log"].split()
+    yield "--log-file=" + settings[f"ovn-{name}-logfile"]
+    yield f"--pidfile={options['pidfile']}"
+    yield f"--unixctl={options['ctrl-sock']}"
+    yield f"--config-file={config_file}" if config_file else f"--remote=punix:{options['sock']}"
+
     if settings["ovn-user"]:
-        command.append(f"--user={settings['ovn-user']}")
+        yield f"--user={settings['ovn-user']}"
     if not is_cluster:
-        command += settings.rotation()
+        yield from settings.rotation()
     if name == "sb" and not is_cluster:
-        command.append("--keep-history")
+        yield "--keep-history"
     if settings.is_on("ovsdb-disable-file-column-diff"):
-        command.append("--disable-file-column-diff")
-    if get["detach"] != "no":
-        command += ["--detach", *(["--monitor"] if settings.is_monitored else [])]
-    if get["use-remote-in-db"] != "no" and not get["config-file"]:
-        command.append(f"--remote=db:{database},{table},connections")
+        yield "--disable-file-column-diff"
+    if options["detach"] != "no":
+        yield "--detach"
+        if settings.is_monitored:
+            yield "--monitor"
+
+    if options["use-remote-in-db"] != "no" and not config_file:
+        yield f"--remote=db:{database},{table},connections"
     columns = {option: f"db:{database},SSL,{column}" for option, column in FROM_DATABASE.items()}
     if is_cluster:
         # Omit --ssl-ciphersuites: clustered databases are served by upstream's ovsdb-server, and its older releases
         # lack that option.
         del columns["ssl-ciphersuites"]
-    command += settings.tls(f"ovn-{name}-db", columns)
-    if get["create-insecure-remote"] == "yes":
-        command.append(f"--remote=ptcp:{get['port']}:{bracketed(get['addr'])}")
+    yield from settings.tls(f"ovn-{name}-db", columns)
+    if options["create-insecure-remote"] == "yes":
+        yield f"--remote=ptcp:{options['port']}:{bracketed(options['addr'])}"
     if is_backup:
-        command.append(f"--sync-from={_address(get, 'sync-from')}")
-    command += settings.extra
-    if not get["config-file"]:
-        command.append(f"relay:{database}:{settings['db-sb-relay-remote']}" if is_relay else get["file"])
-    joins = is_cluster and bool(get["cluster-remote-addr"])
-    upgrade_at = f"unix:{get['sock']}" if is_cluster and settings.is_on("db-cluster-schema-upgrade") else ""
-    remotes = tuple(re.findall(r"(?:tcp|ssl):[^,\s]+", settings.options.get(f"ovn-northd-{name}-db", "")))
-    creation = tuple(_cluster(get, database)) if is_cluster else ()
-    return Daemon(
-        f"ovsdb-server-{name}",
-        tuple(command),
-        get["pidfile"],
-        settings[f"ovn-{name}-logfile"],
-        get["ctrl-sock"],
-        user=settings["ovn-user"],
-        file=None
-        if is_relay
-        else File(get["file"], get["schema"], creation, upgrade_at, remotes, tuple(settings.tls("ovn-northd"))),
-        init=() if is_relay or joins or is_backup else (client, "--no-leader-only", f"--db=unix:{get['sock']}", "init"),
-    )
+        yield f"--sync-from={_address(options, 'sync-from')}"
+
+    yield from settings.extra
+    if not config_file:
+        yield f"relay:{database}:{settings['db-sb-relay-remote']}" if name == "sb-relay" else options["file"]
 
 
-def _address(get: dict[str, str], prefix: str) -> str:
-    return ":".join((get[f"{prefix}-proto"], bracketed(get[f"{prefix}-addr"]), get[f"{prefix}-port"]))
+def _database_file(name: str, settings: Settings, options: dict[str, str], *, is_cluster: bool) -> File:
+    """A server's database file, with the settings for creating and upgrading it."""
+    database, _, _ = SCHEMAS[name]
+    creation = tuple(_cluster(options, database)) if is_cluster else ()
+    upgrades_online = is_cluster and settings.is_on("db-cluster-schema-upgrade")
+    upgrade_at = f"unix:{options['sock']}" if upgrades_online else ""
+    northd_remotes = settings.options.get(f"ovn-northd-{name}-db", "")
+    remotes = tuple(re.findall(r"(?:tcp|ssl):[^,\s]+", northd_remotes))
+    return File(options["file"], options["schema"], creation, upgrade_at, remotes, tuple(settings.tls("ovn-northd")))
 
 
-def _cluster(get: dict[str, str], database: str) -> Iterator[str]:
+def _address(options: dict[str, str], prefix: str) -> str:
+    return ":".join((options[f"{prefix}-proto"], bracketed(options[f"{prefix}-addr"]), options[f"{prefix}-port"]))
+
+
+def _cluster(options: dict[str, str], database: str) -> list[str]:
     """The ovsdb-tool command that creates a cluster member's database file."""
-    if get["cluster-remote-addr"]:
-        yield from (
-            "join-cluster",
-            get["file"],
-            database,
-            _address(get, "cluster-local"),
-            _address(get, "cluster-remote"),
-        )
-        return
-    if get["election-timer"]:
-        yield f"--election-timer={get['election-timer']}"
-    yield from ("create-cluster", get["file"], get["schema"], _address(get, "cluster-local"))
+    local = _address(options, "cluster-local")
+    if options["cluster-remote-addr"]:
+        return ["join-cluster", options["file"], database, local, _address(options, "cluster-remote")]
+    command = ["create-cluster", options["file"], options["schema"], local]
+    if options["election-timer"]:
+        command.insert(0, f"--election-timer={options['election-timer']}")
+    return command
 
 
 def _program(name: str, settings: Settings, folders: Folders, *arguments: str, prefix: str = "") -> Daemon:
@@ -178,5 +198,7 @@ def controller_vtep(settings: Settings, folders: Folders) -> Daemon:
 
 
 def controller(settings: Settings, folders: Folders) -> Daemon:
-    name = settings["ovn-controller-system-id"]
-    return _program("ovn-controller", settings, folders, f"unix:{settings['db-sock']}", *(["-n", name] if name else []))
+    arguments = [f"unix:{settings['db-sock']}"]
+    if system_id := settings["ovn-controller-system-id"]:
+        arguments += ["-n", system_id]
+    return _program("ovn-controller", settings, folders, *arguments)

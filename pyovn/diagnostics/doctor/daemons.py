@@ -1,4 +1,4 @@
-"""Checks that the daemons run, are connected and are up to date, and that their certificates are valid."""
+"""Checks that the daemons run, are connected and are up to date."""
 
 from __future__ import annotations
 
@@ -7,17 +7,14 @@ import operator
 import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from datetime import UTC, datetime
 from functools import partial
 
 from pyovn.catalogue.fix import Blank, Fix, with_blanks
 from pyovn.core.listing import counted
-from pyovn.core.tls_settings import EXPIRY_WARNING_S, revocation_file, revocation_marker
 from pyovn.diagnostics.doctor.node import (
     CONTROLLER_PROTOCOL,
     NORTHBOUND,
     RECOVERY_S,
-    RELAY,
     SOUTHBOUND,
     SWITCH,
     TLS_OPTIONS,
@@ -33,7 +30,6 @@ from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 
 SETTLING_S = 0.5
 """The number of seconds that a daemon gets to catch up before it is reported as behind."""
-DAY_S = 86400
 MINIMUM_FREE_BYTES = 10 << 20
 RECONNECTION_S = 2.0
 """How long `ovn-controller` gets to connect again, as it does after a renewal of its certificate."""
@@ -83,25 +79,27 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
     if reason := failure_of(lambda: node.switch_version):
         yield Finding("ovs-vswitchd does not answer", reason, restart_switch())
         return
+
     if node.is_restart_unfinished:
         problem = (
             "a restart of the switch has been interrupted, unless ovs-ctl is still running; "
             "ovn-controller waits for its end"
         )
         yield Finding(problem, f"external_ids:{HostIds.ovs_ctl_restores_flows} is set", command("ovs-ctl", "start"))
-    elif any(
-        SwitchSettings.flow_restore_wait(row.other_config) for row in node.rows(vswitch.OpenvSwitch, "other_config")
-    ):
+    elif _waits_for_flows(node):
+        problem = "ovs-vswitchd waits for its flows to be restored, unless it is just restarting"
         fix = "ovs-vsctl remove Open_vSwitch . other_config flow-restore-wait"
-        yield Finding(
-            "ovs-vswitchd waits for its flows to be restored, unless it is just restarting",
-            "flow-restore-wait is true",
-            fix,
-        )
-    counter = partial(node.counter, SWITCH)
-    if wanted := _missed_number(node, SWITCH, lambda: counter("cur_cfg")):
-        evidence = f"cur_cfg is {counter('cur_cfg')}, and next_cfg is {wanted}"
+        yield Finding(problem, "flow-restore-wait is true", fix)
+
+    cur_cfg = partial(node.counter, SWITCH, "cur_cfg")
+    if next_cfg := _missed_number(node, SWITCH, cur_cfg):
+        evidence = f"cur_cfg is {cur_cfg()}, and next_cfg is {next_cfg}"
         yield Finding("ovs-vswitchd has not applied the latest changes of its database", evidence, restart_switch())
+
+
+def _waits_for_flows(node: Node) -> bool:
+    rows = node.rows(vswitch.OpenvSwitch, "other_config")
+    return any(SwitchSettings.flow_restore_wait(row.other_config) for row in rows)
 
 
 def controller(node: Node) -> Iterator[Finding]:
@@ -132,57 +130,66 @@ def _unusable_flows(node: Node) -> Iterator[Finding]:
 
 
 def _daemon_faults(node: Node) -> Iterator[Finding]:
+    """The most basic fault of `ovn-controller`. It must answer, be unpaused, connect, register, and keep up."""
+
+    def connection_status() -> str:
+        return node.system.ask("ovn-controller", "connection-status").strip()
+
     try:
-        status = node.settled(
-            lambda: node.system.ask("ovn-controller", "connection-status").strip(), "connected".__eq__, RECONNECTION_S
-        )
+        status = node.settled(connection_status, lambda status: status == "connected", RECONNECTION_S)
     except CannotCheck as error:
         yield Finding("ovn-controller does not answer", str(error), restart("controller"))
         return
+
     if node.system.ask("ovn-controller", "debug/status").strip() == "paused":
-        yield Finding(
-            "ovn-controller is paused", "its debug/status is `paused`", "ovn-appctl -t ovn-controller debug/resume"
-        )
+        fix = "ovn-appctl -t ovn-controller debug/resume"
+        yield Finding("ovn-controller is paused", "its debug/status is `paused`", fix)
     elif status != "connected":
-        remote = HostIds.ovn_remote(node.settings)
-        # On a central node, the other checks use the local socket, which needs no TLS.
-        failure = failure_of(lambda: node.all_chassis) or (
-            failure_of(lambda: node.try_southbound(remote)) if "ssl:" in remote else ""
-        )
-        evidence = f"its connection-status is `{status}`; {failure or 'the database answers this command'}"
-        cause, fix = _tls_fault(node.client_tls_files(), failure) or ("", _REMOTE_FIX)
-        problem = f"ovn-controller is not connected to the southbound database {remote}"
-        full_problem = f"{problem}, because {cause}" if cause else problem
-        yield _older_cluster(node, "ovn-controller", "sb", problem) or Finding(full_problem, evidence, fix)
+        yield _connection_fault(node, status)
     elif finding := _wrong_certificate(node):
         yield finding
     elif reason := _registration_failure(node):
-        yield Symptom(
-            "ovn-controller cannot register this host as a chassis",
-            reason,
-            "ovn-ctl join  # with the corrected settings",
-        )
+        fix = "ovn-ctl join  # with the corrected settings"
+        yield Symptom("ovn-controller cannot register this host as a chassis", reason, fix)
     else:
         yield from _refused_rows(node, "ovn-controller")
         if not node.locks_out_controller:
             yield from _late_hosts(node, [HostIds.system_id(node.settings)], restart("controller"))
 
 
+def _connection_fault(node: Node, status: str) -> Finding:
+    """Explain why `ovn-controller` is not connected to the southbound database, by trying to connect too."""
+    remote = HostIds.ovn_remote(node.settings)
+    failure = failure_of(lambda: node.all_chassis)
+    if not failure and "ssl:" in remote:
+        # On a central node, the other checks use the local socket, which needs no TLS.
+        failure = failure_of(lambda: node.try_southbound(remote))
+    tls_fault = _tls_fault(node.client_tls_files(), failure)
+
+    problem = f"ovn-controller is not connected to the southbound database {remote}"
+    evidence = f"its connection-status is `{status}`; {failure or 'the database answers this command'}"
+    if finding := _older_cluster(node, "ovn-controller", "sb", problem):
+        return finding
+    if tls_fault:
+        cause, fix = tls_fault
+        return Finding(f"{problem}, because {cause}", evidence, fix)
+    return Finding(problem, evidence, _REMOTE_FIX)
+
+
 def _tls_fault(files: Mapping[str, str], failure: str) -> tuple[str, str] | None:
     """The cause and the fix, if a connection with these TLS files has failed because of a key or certificate."""
-    key, own, authority = (files.get(option, Blank("FILE")) for option in TLS_OPTIONS)
-    replace = command("cp", Blank("NEW_CERTIFICATE"), own) + " && "
+    key, certificate, authority = (files.get(option, Blank("FILE")) for option in TLS_OPTIONS)
+    replace = command("cp", Blank("NEW_CERTIFICATE"), certificate) + " && "
     # OpenSSL finds no certificate for a key of another algorithm.
     if re.search("key (values|type) mismatch|no certificate assigned", failure):
         fix = replace + restart("controller", advice="one for that key; or restore the right key")
-        return f"the key {key} does not match the certificate {own}", fix
+        return f"the key {key} does not match the certificate {certificate}", fix
     if "must be configured to use SSL" in failure:
-        return "it lacks TLS files", with_blanks(
-            "ovs-vsctl set-ssl KEY CERTIFICATE CA_CERTIFICATE", "KEY", "CERTIFICATE", "CA_CERTIFICATE"
-        )
+        fix = with_blanks("ovs-vsctl set-ssl KEY CERTIFICATE CA_CERTIFICATE", "KEY", "CERTIFICATE", "CA_CERTIFICATE")
+        return "it lacks TLS files", fix
     if failure.startswith(UNUSABLE_TLS_FILES):
         advice = "restore the one that is missing or damaged; if the daemon runs in a container, run pyovn doctor there"
-        return "its TLS files cannot be loaded", f"{command('ls', '-l', key, own, authority)}  # {advice}"
+        return "its TLS files cannot be loaded", f"{command('ls', '-l', key, certificate, authority)}  # {advice}"
     if re.search("certificate verify failed: certificate (has expired|is not yet valid)", failure):
         return (
             f"the server's certificate or the CA in {authority} is not valid now",
@@ -194,7 +201,7 @@ def _tls_fault(files: Mapping[str, str], failure: str) -> tuple[str, str] | None
         return f"the CA file {authority} does not cover the server's certificate", fix
     if re.search(r"\balert\b.*(certificate|unknown ca|decrypt error|access denied)", failure):
         fix = replace + restart("controller", advice="from a CA that the server trusts; also check the clocks")
-        return f"the server refuses the certificate {own}", fix
+        return f"the server refuses the certificate {certificate}", fix
     return None
 
 
@@ -218,10 +225,8 @@ def _refused_rows(node: Node, daemon: str) -> Iterator[Finding]:
 
     lines = node.reply(daemon, LEFT_OUT).splitlines()
     if failure := next(filter(None, map(_WRITE_FAILURE.search, lines)), None):
-        fix = (
-            command("df", "-h", failure[1])
-            + "  # on that database's machine; free some space there, or repair the disk"
-        )
+        advice = "on that database's machine; free some space there, or repair the disk"
+        fix = command("df", "-h", failure[1]) + f"  # {advice}"
         yield Finding(f"a database cannot write the changes of {daemon} to its disk", failure.string, fix)
     elif lines:
         fix = f"ovn-appctl -t {daemon} {LEFT_OUT}  # lists them all; correct or remove the rows that they conflict with"
@@ -237,21 +242,28 @@ def _wrong_certificate(node: Node) -> Finding | None:
     remotes = HostIds.ovn_remote(node.settings)
     if not name or "ssl:" not in remotes:
         return None
-    with suppress(CannotCheck):
+    try:
         path = node.tls_files("ovn-controller", SWITCH).get("certificate", "")
-        subject = node.system.run(
-            "openssl", "x509", "-noout", "-subject", "-nameopt", "multiline,utf8,-esc_msb", "-in", path
-        )
-        given = next(iter(re.findall(r"^\s*commonName\s*= (.*)", subject, re.MULTILINE)), "")
-        if given != name and (_logs_refusal(node, given) or (_has_role(node, remotes) and _is_stuck(node))):
-            problem = (
-                "the southbound database refuses the writes of ovn-controller, because its certificate is "
-                f"not for {name}"
-            )
-            advice = f"with the common name {name}; or restore the system-id, if that has changed"
-            fix = command("cp", Blank("NEW_CERTIFICATE"), path) + " && " + restart("controller", advice=advice)
-            return Finding(problem, f"{path} has the common name `{given}`, and RBAC requires the system-id", fix)
-    return None
+        common_name = _common_name(node, path)
+        if common_name == name:
+            return None
+        is_refused = _logs_refusal(node, common_name) or (_has_role(node, remotes) and _is_stuck(node))
+    except CannotCheck:
+        return None
+    if not is_refused:
+        return None
+
+    problem = f"the southbound database refuses the writes of ovn-controller, because its certificate is not for {name}"
+    advice = f"with the common name {name}; or restore the system-id, if that has changed"
+    fix = command("cp", Blank("NEW_CERTIFICATE"), path) + " && " + restart("controller", advice=advice)
+    return Finding(problem, f"{path} has the common name `{common_name}`, and RBAC requires the system-id", fix)
+
+
+def _common_name(node: Node, certificate: str) -> str:
+    options = ("-noout", "-subject", "-nameopt", "multiline,utf8,-esc_msb")
+    subject = node.system.run("openssl", "x509", *options, "-in", certificate)
+    match = re.search(r"^\s*commonName\s*= (.*)", subject, re.MULTILINE)
+    return match[1] if match else ""
 
 
 def _logs_refusal(node: Node, client: str) -> bool:
@@ -297,33 +309,39 @@ def _progress(node: Node, names: list[str]) -> dict[str, int]:
 
 def are_all_behind(node: Node, names: list[str]) -> bool:
     """Whether these hosts report their progress, and none of them has applied the latest changes."""
-    reports = any(GlobalOptions.enable_chassis_nb_cfg_update(top.options) for top in node.rows(sb.SBGlobal, "options"))
-    return reports and bool(
-        _missed_number(node, SOUTHBOUND, lambda: max(_progress(node, names).values(), default=math.inf))
-    )
+    rows = node.rows(sb.SBGlobal, "options")
+    if not any(GlobalOptions.enable_chassis_nb_cfg_update(row.options) for row in rows):
+        return False
+
+    def highest_nb_cfg() -> float:
+        return max(_progress(node, names).values(), default=math.inf)
+
+    return bool(_missed_number(node, SOUTHBOUND, highest_nb_cfg))
 
 
 def _late_hosts(node: Node, names: list[str], fix: Fix) -> Iterator[Finding]:
-    progress = partial(_progress, node, names)
+    """The finding for those of some hosts whose `nb_cfg` stays below or above that of the southbound database."""
 
-    def ahead() -> list[str]:
+    def lowest_nb_cfg() -> float:
+        return min(_progress(node, names).values(), default=math.inf)
+
+    def hosts_ahead() -> list[str]:
         # Read the hosts' `nb_cfg` values first, because `nb_cfg` may rise between the two reads.
-        numbers = progress()
+        progress = _progress(node, names)
         current = node.counter(SOUTHBOUND, "nb_cfg")
-        return [name for name, reached in numbers.items() if reached > current]
+        return [name for name, reached in progress.items() if reached > current]
 
-    for top in node.rows(sb.SBGlobal, "options"):
-        if not GlobalOptions.enable_chassis_nb_cfg_update(top.options):
+    for sb_global in node.rows(sb.SBGlobal, "options"):
+        if not GlobalOptions.enable_chassis_nb_cfg_update(sb_global.options):
             raise CannotCheck("hosts do not report their progress, because enable_chassis_nb_cfg_update is false")
-        if wanted := _missed_number(node, SOUTHBOUND, lambda: min(progress().values(), default=math.inf)):
-            late = [name for name, reached in progress().items() if reached < wanted]
-            yield _not_applied(node.titles(late), f"below {wanted}", fix)
-        elif ahead():
+        if nb_cfg := _missed_number(node, SOUTHBOUND, lowest_nb_cfg):
+            late = [name for name, reached in _progress(node, names).items() if reached < nb_cfg]
+            yield _not_applied(node.titles(late), f"below {nb_cfg}", fix)
+        elif hosts_ahead():
             node.system.sleep(SETTLING_S)
-            if late := ahead():
-                yield _not_applied(
-                    node.titles(late), "above SB_Global.nb_cfg, which has been lowered, for example by a restore", fix
-                )
+            if late := hosts_ahead():
+                comparison = "above SB_Global.nb_cfg, which has been lowered, for example by a restore"
+                yield _not_applied(node.titles(late), comparison, fix)
 
 
 def _not_applied(hosts: str, comparison: str, fix: Fix) -> Finding:
@@ -378,19 +396,13 @@ def local_northd(node: Node) -> Finding | None:
     except CannotCheck as error:
         if node.relies_on_other_northd:
             return None
-        problem = (
-            "ovn-northd does not answer; unless another node runs it, changes of the northbound database have no effect"
-        )
-        return Finding(
-            problem,
-            str(error),
-            restart("northd") if isinstance(error, NoAnswer) else command("ovn-ctl", "start_northd"),
-        )
-    return (
-        Finding("ovn-northd is paused", status.strip(), "ovn-appctl -t ovn-northd resume")
-        if "paused" in status
-        else None
-    )
+        consequence = "unless another node runs it, changes of the northbound database have no effect"
+        fix = restart("northd") if isinstance(error, NoAnswer) else command("ovn-ctl", "start_northd")
+        return Finding(f"ovn-northd does not answer; {consequence}", str(error), fix)
+
+    if "paused" in status:
+        return Finding("ovn-northd is paused", status.strip(), "ovn-appctl -t ovn-northd resume")
+    return None
 
 
 def free_bytes(node: Node, file: str) -> int:
@@ -401,126 +413,8 @@ def free_bytes(node: Node, file: str) -> int:
 def disk_space(node: Node) -> Iterator[Finding]:
     """Check that the local databases have space for changes. Without it, their servers still answer."""
     for file in node.database_files:
-        if (free := free_bytes(node, file)) < MINIMUM_FREE_BYTES:
-            problem = f"the disk of {file} is " + (
-                "nearly full" if free else "full, so the database may refuse every change"
-            )
-            yield Finding(
-                problem,
-                f"{free >> 10} KiB are free",
-                command("df", "-h", file) + "  # free some space on that file system",
-            )
-
-
-def certificate_files(node: Node) -> dict[str, set[str]]:
-    """The certificate files of the local daemons and of their CA in sorted order, each with the TLS options that name
-    it.
-    """
-    users = [("ovn-controller", SWITCH)] if node.is_host else []
-    users += [(server, database) for database, server in node.servers.items()]
-    if node.has_northbound_server and not node.servers:
-        users += [(server, database) for database, server in node.expected_servers.items()]
-    settings = [*(node.tls_files(daemon, database) for daemon, database in users), node.tls_options("ovn-northd")]
-    if node.has_relay:
-        settings.append(_relay_files(node))
-    named = {
-        (path, option)
-        for each in settings
-        for option, path in each.items()
-        if option != "private-key" and path != "none"
-    }
-    return {path: {option for other, option in named if other == path} for path, _ in sorted(named)}
-
-
-def _relay_files(node: Node) -> dict[str, str]:
-    """The relay's TLS files.
-
-    Its table SSL is a copy of the source's, so the files that it names need not exist on this machine.
-    """
-    rows = []
-    with suppress(CannotCheck):
-        rows = node.relay_rows(sb.SSL, " ".join(TLS_OPTIONS.values()))
-    files = {option: getattr(row, column) for row in rows for option, column in TLS_OPTIONS.items()}
-    return {option: path for option, path in files.items() if node.system.exists(path)} | node.tls_options(RELAY)
-
-
-def certificates(node: Node) -> Iterator[Finding]:
-    """Check that each certificate file has a certificate that does not expire soon, and that no mandatory revocation
-    list is missing.
-    """
-    for path, options in certificate_files(node).items():
-        if "ca-cert" in options:
-            yield from _missing_revocations(node, path)
-        try:
-            end_s = node.system.certificate_end(path)
-        except CannotCheck:
-            # On other machines the daemon may run in a container, whose files this command cannot see.
-            if node.settled_clusters and failure_of(partial(node.system.read, path)).endswith(
-                "No such file or directory"
-            ):
-                fix = (
-                    command("scp", Blank("MEMBER") + f":{path}", path)
-                    + "  # and its key; then restart this member's servers"
-                )
-                yield Finding(
-                    f"{path} is missing, so this member cannot use TLS",
-                    "its options or the cluster's table SSL name it",
-                    fix,
-                )
-                continue
-            if (
-                failure_of(partial(node.system.read, path))
-                or "CERTIFICATE-----" in node.system.read(path).partition("-----END")[2]
-            ):
-                raise
-            fix = (
-                command("cp", Blank("BACKUP"), path)
-                + "  # an invited host can instead join again, after `ovn-ctl invite --replace`"
-            )
-            yield Finding(f"{path} contains no certificate", "the file is empty, truncated or not in PEM format", fix)
-            continue
-        days = (end_s - node.system.now()) / DAY_S
-        if days * DAY_S < EXPIRY_WARNING_S:
-            state = f"expires in {int(days)} days" if days > 0 else "has expired"
-            evidence = f"it is valid until {datetime.fromtimestamp(end_s, UTC):%b %e %H:%M:%S %Y} GMT"
-            if "certificate" not in options and node.system.read(path).count("BEGIN CERTIFICATE") > 1:
-                fix = (
-                    f"$EDITOR {command(path)}  # remove the first certificate, once no daemon has a "
-                    "certificate from that CA"
-                )
-                yield Note(f"the first of the CA certificates in {path} {state}", evidence, fix)
-            else:
-                yield Finding(f"the certificate {path} {state}", evidence, _renewal(node, path, has_expired=days <= 0))
-
-
-def _missing_revocations(node: Node, ca_cert: str) -> Iterator[Finding]:
-    file = revocation_file(ca_cert)
-    if node.system.exists(marker := revocation_marker(file)) and not node.system.exists(file):
-        problem = f"the revocation list {file} is missing, so a server that starts without it refuses all TLS clients"
-        fix = command("cp", Blank("BACKUP"), file) + "  # an empty file instead accepts all revoked certificates again"
-        yield Finding(problem, f"{marker} shows that certificates have been revoked", fix)
-
-
-def _renewal(node: Node, path: str, *, has_expired: bool) -> str:
-    """The command that renews a certificate.
-
-    The commands of `ovn-ctl` work only for the sets of files that `invite` and `join` write.
-    """
-
-    def is_from_invitation(daemon: str, database: str, *names: str) -> bool:
-        files = node.tls_files(daemon, database)
-        written = [f"{node.ovn_directory}/{name}.pem" for name in names]
-        return path in written and [files.get("certificate"), files.get("ca-cert")] == written
-
-    if node.has_northbound_server and is_from_invitation("ovnsb_db", SOUTHBOUND, "central-cert", "pki/switchca/cacert"):
-        return "ovn-ctl renew-central  # and then on each host: ovn-ctl renew-host"
-    has_joined = node.is_host and node.system.exists(f"{node.ovn_directory}/host-cacert.pem")
-    if not has_joined or not is_from_invitation("ovn-controller", SWITCH, "host-cert", "central-cacert"):
-        return (
-            command("cp", Blank("NEW_CERTIFICATE"), path)
-            + "  # from the CA that issued it; upstream's daemons may then need a restart"
-        )
-    if has_expired:
-        invite = command("ovn-ctl", "invite", "--replace", HostIds.system_id(node.settings))
-        return f"{invite}  # on the central node, and then on this host: ovn-ctl join TOKEN"
-    return "ovn-ctl renew-host  # after this on the central node: ovn-ctl renew-central"
+        free = free_bytes(node, file)
+        if free < MINIMUM_FREE_BYTES:
+            state = "nearly full" if free else "full, so the database may refuse every change"
+            fix = command("df", "-h", file) + "  # free some space on that file system"
+            yield Finding(f"the disk of {file} is {state}", f"{free >> 10} KiB are free", fix)

@@ -17,6 +17,7 @@ from pyovn.diagnostics.doctor import (
     ports,
     probes,
     redundancy,
+    tls_files,
     tunnels,
 )
 from pyovn.diagnostics.doctor.copies import database_files
@@ -90,7 +91,7 @@ CHECKS = {
     "MAC bindings": Check(physical.mac_bindings, Role.HOST_OR_CENTRAL, sees_changes=True),
     "MAC tables": Check(mac_tables, Role.HOST),
     "disk space": Check(daemons.disk_space, Role.DATABASE_FILES),
-    "certificates": Check(daemons.certificates, Role.ANY),
+    "certificates": Check(tls_files.certificates, Role.ANY),
     # The pings of this check find an absent peer, which the next check cannot tell from a firewall.
     "path MTUs": Check(probes.path_mtus, Role.PROBING_HOST),
     "tunnel probes": Check(probes.tunnel_traffic, Role.PROBING_HOST, needs_flows=True),

@@ -11,12 +11,13 @@ from contextlib import suppress
 from functools import partial
 
 from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, IPSEC_PROBLEMS, LEFT_OUT, UNUSABLE_FLOWS
-from pyovn.diagnostics.doctor.daemons import certificate_files, free_bytes
+from pyovn.diagnostics.doctor.daemons import free_bytes
 from pyovn.diagnostics.doctor.datapath import connection_table, limited_zones
 from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, ROOTS, SOUTHBOUND, SWITCH, Node
 from pyovn.diagnostics.doctor.physical import down_underlay, has_live_uplink, mapped_bridges
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster, copies
 from pyovn.diagnostics.doctor.system import CannotCheck, OutOfTime, failure_of
+from pyovn.diagnostics.doctor.tls_files import certificate_files
 from pyovn.diagnostics.doctor.tunnel_faults import remote_of
 from pyovn.diagnostics.doctor.tunnels import wrong_endpoints
 from pyovn.diagnostics.map.metrics import (

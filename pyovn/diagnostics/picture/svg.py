@@ -45,16 +45,15 @@ ICONS = {
 
 def svg(drawing: Drawing, style: str = "") -> str:
     """Render a drawing. `style` is the CSS for a standalone file, and empty for SVG that is embedded in a page."""
-    width = drawing.width
-    height = drawing.height
-    parts = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" width="{width}" height="{height}">'
-    ]
-    parts += [f"<style>{style}</style>" if style else ""]
+    size = f'viewBox="0 0 {drawing.width} {drawing.height}" width="{drawing.width}" height="{drawing.height}"'
+    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" {size}>']
+    if style:
+        parts.append(f"<style>{style}</style>")
     parts += (f'<text class="heading" x="24" y="{y}">{text}</text>' for text, y in drawing.headings)
     parts += (_wire(wire) for wire in drawing.wires)
     parts += (_box(box) for box in drawing.boxes.values())
-    return "".join([*parts, "</svg>\n"])
+    parts.append("</svg>\n")
+    return "".join(parts)
 
 
 def attribute(text: str) -> str:
@@ -64,7 +63,8 @@ def attribute(text: str) -> str:
 
 def tooltip(*texts: str) -> str:
     """An element's tooltip and its text for screen readers, with a line for each text."""
-    return f"<title>{chr(10).join(map(attribute, texts))}</title>"
+    lines = "\n".join(map(attribute, texts))
+    return f"<title>{lines}</title>"
 
 
 def cut(text: str, room: float) -> str:
@@ -72,7 +72,10 @@ def cut(text: str, room: float) -> str:
     text = printable(text)
     if letters(text) <= room:
         return text
-    return text[: sum(1 for used in accumulate(map(letters, text[: int(room)])) if used <= room - 1)] + "…"
+    # Characters differ in width, and the ellipsis takes the room of one.
+    prefix_widths = accumulate(map(letters, text[: int(room)]))
+    length = sum(1 for width in prefix_widths if width <= room - 1)
+    return text[:length] + "…"
 
 
 def _wire(wire: Wire) -> str:
@@ -93,11 +96,14 @@ def _path(corners: Sequence[Point]) -> str:
 
 def _curve(start: Point, end: Point) -> str:
     """An SVG curve from the bottom of one box to the top of another."""
-    bend = max(GAP, abs(end[1] - start[1]) // 2)
-    return f"M{start[0]} {start[1]}C{start[0]} {start[1] + bend} {end[0]} {end[1] - bend} {end[0]} {end[1]}"
+    x1, y1 = start
+    x2, y2 = end
+    bend = max(GAP, abs(y2 - y1) // 2)
+    return f"M{x1} {y1}C{x1} {y1 + bend} {x2} {y2 - bend} {x2} {y2}"
 
 
 def _box(box: Box) -> str:
+    """A box with its title, its notes, and a line for each port or rule."""
     place = box.place
     width = box.width
     kind = place.kind.replace(" ", "-")
@@ -109,11 +115,15 @@ def _box(box: Box) -> str:
         f'<rect class="box" width="{width}" height="{box.height}" rx="6"/>',
         f'<path class="icon" transform="translate({PADDING} 8)" d="{ICONS[place.kind]}"/>',
         f'<text class="title" x="{PADDING + 24}" y="21">{escape(title)}</text>',
-        _mark(width - PADDING - DOT, 16) if place.problems else "",
-        *_notes(box),
-        *(_line(line, width, HEAD + NOTE * len(place.notes) + LINE * number) for number, line in enumerate(box.lines)),
-        "</g>",
     ]
+    if place.problems:
+        parts.append(_mark(width - PADDING - DOT, 16))
+    parts += _notes(box)
+
+    top = HEAD + NOTE * len(place.notes)
+    for number, line in enumerate(box.lines):
+        parts.append(_line(line, width, top + LINE * number))
+    parts.append("</g>")
     return "".join(parts)
 
 
@@ -125,18 +135,22 @@ def _notes(box: Box) -> Iterator[str]:
 
 def _line(line: Line, width: int, y: int) -> str:
     name = cut(line.title, (width - LINE_ROOM) / NAME_LETTER)
-    detail = cut(line.brief or line.detail, (width - LINE_ROOM - letters(name) * NAME_LETTER) / NOTE_LETTER)
+    detail_width = width - LINE_ROOM - letters(name) * NAME_LETTER
+    detail = cut(line.brief or line.detail, detail_width / NOTE_LETTER)
+
     data = ""
     if line.port:
         data = f' data-port="{attribute(line.port)}"'
     elif line.uuid:
         data = f' data-uuid="{attribute(line.uuid)}"'
+
     if line.state in ICONS:
         kind = "rule"
         sign = f'<path class="icon" transform="translate({PADDING - 2} 5) scale(.75)" d="{ICONS[line.state]}"/>'
     else:
         kind = f"port {line.state}"
         sign = f'<circle cx="{PADDING + DOT}" cy="{LINE // 2}" r="{DOT}"/>'
+
     title = f"{line.state} {line.title}" if line.uuid else line.title
     parts = [
         f'<g class="{kind}{grade(line.problems)}"{data} transform="translate(0 {y})">',

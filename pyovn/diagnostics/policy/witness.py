@@ -25,8 +25,19 @@ from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.policy.exposure import Arrival
 from pyovn.diagnostics.reach import headers
 from pyovn.diagnostics.reach.connections import ANSWERS
-from pyovn.diagnostics.reach.forging import Attack
-from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, Box, divide, lowest, members, spread, tidy
+from pyovn.diagnostics.reach.forging import Attack, Spoofer
+from pyovn.diagnostics.reach.space import (
+    PORT,
+    PROTOCOL,
+    SENDER,
+    SOURCE_PORT,
+    Box,
+    divide,
+    lowest,
+    members,
+    spread,
+    tidy,
+)
 from pyovn.diagnostics.reach.traffic import ANY_PORT, CLIENT_PORT, CLIENT_PORTS, NAMES, NO_PORT, PING
 from pyovn.diagnostics.reach.values import OUTPORT, number_in
 from pyovn.logical.lexer import quote
@@ -48,24 +59,28 @@ class Witness(NamedTuple):
     """The packet's header fields as sent."""
 
     @property
+    def _spoofer(self) -> Spoofer:
+        return self.arrival.attack.spoofers[self.point[SENDER]]
+
+    @property
     def port(self) -> LogicalPort:
         """The port by which the packet enters."""
-        port = self.arrival.attack.spoofers[self.point[SENDER]].member.port
+        port = self._spoofer.member.port
         assert port is not None
         return port
 
     @property
     def addresses(self) -> tuple[int, int]:
         """The source and destination IP addresses."""
-        source, destination = (
-            (slot.IPV6_SRC, slot.IPV6_DST) if self.arrival.packets.ipv6 else (slot.NW_SRC, slot.NW_DST)
-        )
-        return self.fields[source], self.fields[destination]
+        if self.arrival.packets.ipv6:
+            return self.fields[slot.IPV6_SRC], self.fields[slot.IPV6_DST]
+        return self.fields[slot.NW_SRC], self.fields[slot.NW_DST]
 
     @property
     def has_usual_source(self) -> bool:
         """Whether the source address is the sender's own."""
-        return self.addresses[0] == self.arrival.attack.spoofers[self.point[SENDER]].member.address.ip
+        source, _ = self.addresses
+        return source == self._spoofer.member.address.ip
 
     @property
     def unusual_source(self) -> str:
@@ -116,119 +131,141 @@ class Witness(NamedTuple):
 
     def oddities(self) -> Iterator[str]:
         """Describe how the packet differs from an ordinary packet to the target's own address."""
+        yield from self._odd_addresses()
+        yield from self._odd_transport()
+
         fields = self.fields
-        ipv6 = self.arrival.packets.ipv6
-        destination = self.addresses[1]
+        if dscp := fields[slot.NW_TOS] >> 2:
+            yield f"with DSCP {dscp}"
+        if ecn := fields[slot.NW_TOS] & 3:
+            yield f"with ECN {ecn}"
+        if fields[slot.NW_TTL] != headers.USUAL_TTL:
+            yield f"with TTL {fields[slot.NW_TTL]}"
+        if fields[slot.IPV6_LABEL]:
+            yield f"with the flow label {fields[slot.IPV6_LABEL]}"
+        if fields[slot.VLAN_TCI]:
+            yield f"with the VLAN tag {fields[slot.VLAN_TCI] & 0xFFF}"
+        if fields[slot.NW_FRAG]:
+            yield "in fragments"
+        if 1 << self.point[headers.VALIDITY] == headers.INVALID:
+            yield "invalid for connection tracking"
+
+    def _odd_addresses(self) -> Iterator[str]:
+        target = self.arrival.target
+        if source := self.unusual_source:
+            yield f"from {source}"
+        destination = text_of(self.addresses[1], ipv6=self.arrival.packets.ipv6)
+        if destination not in target.addresses or target == INTERNET:
+            yield f"to {destination}"
+
+        source_mac = self.fields[slot.ETH_SRC]
+        if source_mac != self._spoofer.member.address.mac:
+            yield f"from the MAC address {format_mac(source_mac)}"
+        mac = self.fields[slot.ETH_DST]
+        is_multicast = mac >> MULTICAST_BIT & 1
+        is_detour = target.port and target.port.datapath == self.port.datapath and mac != mac_in(target.port.addresses)
+        if is_multicast or is_detour:
+            yield f"to the MAC address {format_mac(mac)}"
+
+    def _odd_transport(self) -> Iterator[str]:
         kind = self.kind
-        own = self.arrival.attack.spoofers[self.point[SENDER]].member.address
-        if self.unusual_source:
-            yield f"from {self.unusual_source}"
-        if text_of(destination, ipv6=ipv6) not in self.arrival.target.addresses or self.arrival.target == INTERNET:
-            yield f"to {text_of(destination, ipv6=ipv6)}"
-        icmp = (fields[slot.TP_SRC], fields[slot.TP_DST])
-        target = self.arrival.target.port
-        hop = fields[slot.ETH_DST]
-        is_detour = target is not None and target.datapath == self.port.datapath and hop != mac_in(target.addresses)
-        properties = {
-            f"from the MAC address {format_mac(fields[slot.ETH_SRC])}": fields[slot.ETH_SRC] != own.mac,
-            f"to the MAC address {format_mac(hop)}": hop >> MULTICAST_BIT & 1 or is_detour,
-            f"from port {kind.source_port}": kind.number in NAMES and not CLIENT_PORTS >> kind.source_port & 1,
-            "to port 0": kind.number in NAMES and not kind.port,
-            f"of type {icmp[0]}, code {icmp[1]}": kind.number == ICMP
-            and icmp != (ANSWERS[headers.icmp_of(ipv6=ipv6)][0], 0),
-            f"with the TCP flags {fields[slot.TCP_FLAGS]:#x}": kind.number == TCP
-            and fields[slot.TCP_FLAGS] != headers.SYN,
-            f"with DSCP {fields[slot.NW_TOS] >> 2}": fields[slot.NW_TOS] >> 2,
-            f"with ECN {fields[slot.NW_TOS] & 3}": fields[slot.NW_TOS] & 3,
-            f"with TTL {fields[slot.NW_TTL]}": fields[slot.NW_TTL] != headers.USUAL_TTL,
-            f"with the flow label {fields[slot.IPV6_LABEL]}": fields[slot.IPV6_LABEL],
-            f"with the VLAN tag {fields[slot.VLAN_TCI] & 0xFFF}": fields[slot.VLAN_TCI],
-            "in fragments": fields[slot.NW_FRAG],
-            "invalid for connection tracking": 1 << self.point[headers.VALIDITY] == headers.INVALID,
-        }
-        yield from (words for words, holds in properties.items() if holds)
+        if kind.number in NAMES:
+            if not CLIENT_PORTS >> kind.source_port & 1:
+                yield f"from port {kind.source_port}"
+            if not kind.port:
+                yield "to port 0"
+        if kind.number == ICMP:
+            icmp_type = self.fields[slot.TP_SRC]
+            code = self.fields[slot.TP_DST]
+            echo_request, _ = ANSWERS[headers.icmp_of(ipv6=self.arrival.packets.ipv6)]
+            if icmp_type != echo_request or code:
+                yield f"of type {icmp_type}, code {code}"
+        if kind.number == TCP and self.fields[slot.TCP_FLAGS] != headers.SYN:
+            yield f"with the TCP flags {self.fields[slot.TCP_FLAGS]:#x}"
+
+    def describe(self) -> str:
+        """The packet's protocol and port, followed by its oddities."""
+        oddities = ", ".join(self.oddities())
+        return f"{self.kind} {oddities}".strip()
 
     def answer(self) -> Answer:
-        """Trace this packet alone, and explain how it arrives."""
-        attack = self.arrival.attack
-        sender = self.arrival.senders[self.point[SENDER]]
-        target = self.arrival.target
-        network = attack.network
-        outport = self.arrival.packets.fields[OUTPORT]
-        box = tuple(
-            exactly([at]) if isinstance(each, RangeSet) else 1 << at
-            for at, each in zip(self.point, self.arrival.packets.boxes[0])
-        )
-        element = self.point[SENDER]
-        alone = Attack(
-            network,
-            {element: attack.spoofers[element]},
-            attack.watch,
-            [(box[SENDER], -1, *box[PROTOCOL:])],
-            tracing=True,
-        )
-        last = next((each for each in (*alone.delivered, *alone.reflected) if each.fields[OUTPORT] == outport), None)
-        departed = network.port_at(number_in(outport, self.point)) if last in alone.delivered else None
-        leg = Leg(
-            self.port,
-            "",
-            "",
-            "",
-            True,
-            tables_passed(network, last, self.point) if last else (),
-            departed,
-            departed is not None,
-        )
-        question = Question(network, sender, target, self.kind)
-        odd = ", ".join(self.oddities())
+        """Explain how this packet arrives."""
+        arrival = self.arrival
+        sender = arrival.senders[self.point[SENDER]]
+        target = arrival.target
+        leg = self._trace()
+        question = Question(arrival.attack.network, sender, target, self.kind)
+
+        depends = list(deciding_rows(question, leg))
+        if arrival.packets.choices:
+            depends.append("which backend or next hop its connection gets")
+        depends += (f"a machine behind {port} that answers for the next hop" for _, port in arrival.packets.assumed)
+
         sentence = f"{sender.name} reaches {target.name}"
-        by_chance = ("which backend or next hop its connection gets",) if self.arrival.packets.choices else ()
-        assumed = (f"a machine behind {port} that answers for the next hop" for _, port in self.arrival.packets.assumed)
-        depends = tuple(dict.fromkeys((*deciding_rows(question, leg), *by_chance, *assumed)))
-        traffic = f"{self.kind} {odd}".strip()
         answer = Answer(
-            sender.name, target.name, traffic, sentence, hops(question, leg), depends=depends, packet=self.microflow()
+            sender.name,
+            target.name,
+            self.describe(),
+            sentence,
+            hops(question, leg),
+            depends=tuple(dict.fromkeys(depends)),
+            packet=self.microflow(),
         )
-        return undecided_by(answer, Evidence(self.arrival.doubt)) if self.arrival.doubt else answer
+        return undecided_by(answer, Evidence(arrival.doubt)) if arrival.doubt else answer
+
+    def _trace(self) -> Leg:
+        """Send this packet alone, and record its tables. The result has only the path, and no addresses."""
+        attack = self.arrival.attack
+        network = attack.network
+        packets = self.arrival.packets
+        box = tuple(map(_singleton, self.point, packets.boxes[0]))
+        for_any_target = (box[SENDER], -1, *box[PROTOCOL:])
+        alone = Attack(network, {self.point[SENDER]: self._spoofer}, attack.watch, [for_any_target], tracing=True)
+
+        outport = packets.fields[OUTPORT]
+        last = next((copy for copy in alone.delivered + alone.reflected if copy.fields[OUTPORT] == outport), None)
+        departed = network.port_at(number_in(outport, self.point)) if last in alone.delivered else None
+        tables = tables_passed(network, last, self.point) if last else ()
+        return Leg(self.port, "", "", resolved=True, tables=tables, departed=departed, arrived=departed is not None)
+
+
+def _singleton(element: int, like: int | RangeSet) -> int | RangeSet:
+    """The set of one element, in the same representation as `like`."""
+    return exactly([element]) if isinstance(like, RangeSet) else 1 << element
 
 
 def witness_of(arrival: Arrival, box: Box) -> Witness:
     """The packet in `box` that is closest to what an ordinary VM would send."""
-    element = min(members(box[SENDER]), key=lambda each: arrival.senders[each].key)
+    sender = min(members(box[SENDER]), key=lambda element: arrival.senders[element].key)
     ipv6 = arrival.packets.ipv6
-    spoofer = arrival.attack.spoofers[element]
+    spoofer = arrival.attack.spoofers[sender]
     target = arrival.target
-    addresses = [
-        each for each in map(parse_address, (*target.addresses, *INTERNET.addresses)) if each and each.ipv6 == ipv6
-    ]
-    protocol = next(
-        (each for each in (headers.icmp_of(ipv6=ipv6), *NAMES) if box[PROTOCOL] >> each & 1), lowest(box[PROTOCOL])
-    )
+
+    addresses = map(parse_address, (*target.addresses, *INTERNET.addresses))
+    destinations = [address.ip for address in addresses if address and address.ipv6 == ipv6]
+    destination = next(filter(box[headers.IP_DST].has, destinations), destinations[0])
+    common_protocols = (headers.icmp_of(ipv6=ipv6), *NAMES)
+    protocol = next((number for number in common_protocols if box[PROTOCOL] >> number & 1), lowest(box[PROTOCOL]))
+
+    usual = [0] * headers.DIMENSIONS
+    usual[SENDER] = sender
+    usual[PROTOCOL] = protocol
     if protocol in NAMES:
-        ports = (CLIENT_PORT, 1)
+        usual[SOURCE_PORT] = CLIENT_PORT
+        usual[PORT] = 1
     elif protocol in ANSWERS:
-        ports = (ANSWERS[protocol][0], 0)
-    else:
-        ports = (0, 0)
-    usual = (
-        element,
-        0,
-        protocol,
-        *ports,
-        spoofer.member.address.mac,
-        mac_in(target.port.addresses) if target.port else UNKNOWN_MAC,
-        0,
-        spoofer.member.address.ip,
-        next((each.ip for each in addresses if box[headers.IP_DST].has(each.ip)), addresses[0].ip),
-        0,
-        0,
-        headers.USUAL_TTL,
-        headers.SYN,
-        0,
-        0,
-    )
+        echo_request, _ = ANSWERS[protocol]
+        usual[SOURCE_PORT] = echo_request
+    usual[headers.ETH_SRC] = spoofer.member.address.mac
+    usual[headers.ETH_DST] = mac_in(target.port.addresses) if target.port else UNKNOWN_MAC
+    usual[headers.IP_SRC] = spoofer.member.address.ip
+    usual[headers.IP_DST] = destination
+    usual[headers.TTL] = headers.USUAL_TTL
+    usual[headers.TCP_FLAGS] = headers.SYN
+
     point = tuple(map(_nearest, box, usual))
-    return Witness(arrival, point, [number_in(value, point) for value in arrival.attack.fields_of(spoofer)])
+    fields = [number_in(value, point) for value in arrival.attack.fields_of(spoofer)]
+    return Witness(arrival, point, fields)
 
 
 def _nearest(values: int | RangeSet, usual: int) -> int:
@@ -238,58 +275,66 @@ def _nearest(values: int | RangeSet, usual: int) -> int:
     return usual + lowest(values >> usual) if values >> usual else values.bit_length() - 1
 
 
-def best_witness(found: Sequence[Arrival]) -> Witness:
+def best_witness(arrivals: Sequence[Arrival]) -> Witness:
     """The most ordinary of the packets that arrive."""
-    ranked = sorted(found, key=lambda each: (bool(each.packets.assumed), each.packets.ipv6, each.target.key))
-    candidates = islice((witness_of(each, box) for each in ranked for box in each.packets.boxes), MAX_CANDIDATES)
-    return min(
-        candidates,
-        key=lambda each: (len(each.arrival.packets.assumed), len(list(each.oddities())), not each.has_usual_source),
-    )
+
+    def arrival_rank(arrival: Arrival) -> tuple[bool, bool, str]:
+        return bool(arrival.packets.assumed), arrival.packets.ipv6, arrival.target.key
+
+    def witness_rank(witness: Witness) -> tuple[int, int, bool]:
+        return len(witness.arrival.packets.assumed), len(list(witness.oddities())), not witness.has_usual_source
+
+    ranked = sorted(arrivals, key=arrival_rank)
+    witnesses = (witness_of(arrival, box) for arrival in ranked for box in arrival.packets.boxes)
+    return min(islice(witnesses, MAX_CANDIDATES), key=witness_rank)
 
 
 class Exposed:
     """Adapts arrivals to the `Part` protocol of `listing.py`."""
 
-    def __init__(self, network: ReadNetwork, found: Sequence[Arrival]) -> None:
+    def __init__(self, network: ReadNetwork, arrivals: Sequence[Arrival]) -> None:
         self._number = network.end_number
-        self._found = found
+        self._arrivals = arrivals
         self.senders: dict[int, End] = {}
-        self.targets = {self._number(each.target.key): each.target for each in found}
-        self.boxes = tidy(
-            list({plain for each in found for box in each.packets.boxes for plain in self._plain(each, box)})
-        )
+        self.targets = {self._number(arrival.target.key): arrival.target for arrival in arrivals}
+        boxes = set[Box]()
+        for arrival in arrivals:
+            for box in arrival.packets.boxes:
+                boxes.update(self._as_traffic(arrival, box))
+        self.boxes = tidy(list(boxes))
 
-    def _plain(self, arrival: Arrival, box: Box) -> Iterator[Box]:
-        ends = {
-            self._number(arrival.senders[element].key): arrival.senders[element] for element in members(box[SENDER])
-        }
-        self.senders |= ends
-        pair = sum(1 << number for number in ends), 1 << self._number(arrival.target.key)
-        icmp = headers.icmp_of(ipv6=arrival.packets.ipv6)
-        if box[PROTOCOL] & _PORTED:
-            yield *pair, box[PROTOCOL] & _PORTED, CLIENT_PORTS, box[PORT] & ANY_PORT or box[PORT]
-        if box[PROTOCOL] >> icmp & 1:
-            yield *pair, *PING[PROTOCOL:]
-        if others := box[PROTOCOL] & ~(_PORTED | 1 << icmp):
-            yield *pair, others, NO_PORT, NO_PORT
+    def _as_traffic(self, arrival: Arrival, box: Box) -> Iterator[Box]:
+        """Reduce spoofed packets to their endpoints, protocols and destination ports, and record their senders."""
+        senders = 0
+        for element in members(box[SENDER]):
+            sender = arrival.senders[element]
+            number = self._number(sender.key)
+            self.senders[number] = sender
+            senders |= 1 << number
+        target = 1 << self._number(arrival.target.key)
+
+        icmp = 1 << headers.icmp_of(ipv6=arrival.packets.ipv6)
+        if with_ports := box[PROTOCOL] & _PORTED:
+            ordinary_ports = box[PORT] & ANY_PORT
+            yield senders, target, with_ports, CLIENT_PORTS, ordinary_ports or box[PORT]
+        if box[PROTOCOL] & icmp:
+            yield senders, target, *PING[PROTOCOL:]
+        if others := box[PROTOCOL] & ~(_PORTED | icmp):
+            yield senders, target, others, NO_PORT, NO_PORT
 
     def witness(self, sender: int, target: int, probe: PacketKind) -> Example | None:
         """An example packet between two endpoints."""
         start = self.senders[sender]
         goal = self.targets[target]
-        theirs = []
-        for each in self._found:
-            if each.target == goal:
-                elements = sum(
-                    1 << element
-                    for element in members(spread(each.packets.boxes, SENDER))
-                    if each.senders[element] == start
-                )
-                if elements:
-                    theirs.append(
-                        each._replace(packets=each.packets.copy(divide(each.packets.boxes, SENDER, elements)[0]))
-                    )
-        found = best_witness(theirs)
-        how = f"{found.kind} {', '.join(found.oddities())}".strip()
-        return Example(start, goal, found.microflow(), how, found.unusual_source)
+        arrivals = []
+        for arrival in self._arrivals:
+            if arrival.target != goal:
+                continue
+            elements = members(spread(arrival.packets.boxes, SENDER))
+            of_start = sum(1 << element for element in elements if arrival.senders[element] == start)
+            if of_start:
+                boxes, _ = divide(arrival.packets.boxes, SENDER, of_start)
+                arrivals.append(arrival._replace(packets=arrival.packets.copy(boxes)))
+
+        witness = best_witness(arrivals)
+        return Example(start, goal, witness.microflow(), witness.describe(), witness.unusual_source)

@@ -63,9 +63,13 @@ _VARYING = {
     slot.TP_SRC: BitSource(SOURCE_PORT, 16),
     slot.TP_DST: BitSource(PORT, 16),
 }
-_SYN, _SYN_ACK = (
-    bits_of(Tabulated(PROTOCOL, 12, dict.fromkeys(range(256), 0) | {TCP: flags})) for flags in (0x02, 0x12)
-)
+_NO_FLAGS = dict.fromkeys(range(256), 0)
+_SYN = bits_of(Tabulated(PROTOCOL, 12, _NO_FLAGS | {TCP: 0x02}))
+_SYN_ACK = bits_of(Tabulated(PROTOCOL, 12, _NO_FLAGS | {TCP: 0x12}))
+"""The TCP flags of a request and of its reply. They depend on the protocol, and are 0 for all others."""
+
+ArrivalFilter = Callable[[PacketSet], list[Box]]
+"""Of some packets that have left the network, selects those that have reached their receiver."""
 
 
 class Journey(NamedTuple):
@@ -103,24 +107,27 @@ class Sending(Value, frozen=True):
 
     def journey(self, *, is_request: bool) -> Journey:
         """The journey of all the packets and their copies."""
-        steps = (
-            [*self.walk.forwarded, *(Step(each.datapath, each.fields, each.boxes) for each in self.walk.lost)]
-            if self.walk
-            else []
-        )
-        return Journey(self.packets, self.next_hop, steps, is_request, self.walk.ties if self.walk else [])
+        if self.walk is None:
+            return Journey(self.packets, self.next_hop, [], is_request, [])
+        losses = [Step(lost.datapath, lost.fields, lost.boxes) for lost in self.walk.lost]
+        return Journey(self.packets, self.next_hop, self.walk.forwarded + losses, is_request, self.walk.ties)
 
     def departures(self) -> list[PacketSet]:
         """The packets that have left the network, without the flooded copies that VMs ignore."""
-        return [last for last in self.walk.delivered if not _is_ignored(self.walk.context, last)] if self.walk else []
+        if self.walk is None:
+            return []
+        return [last for last in self.walk.delivered if not _is_ignored(self.walk.context, last)]
 
     def strays(self) -> Iterator[Stray]:
         """The packets that have left the network, but have not arrived."""
-        arrived = {box for each in self.arrivals for box in each.boxes}
-        if self.is_resolved:
-            for last in self.departures():
-                if self.walk and (boxes := subtract([box for box in last.boxes if box not in arrived], arrived)):
-                    yield Stray(self.walk.context, self.packets, last.copy(boxes))
+        if not self.is_resolved or self.walk is None:
+            return
+        arrived = {box for arrival in self.arrivals for box in arrival.boxes}
+        for last in self.departures():
+            # Remove equal boxes first, which is much cheaper than subtracting them.
+            others = [box for box in last.boxes if box not in arrived]
+            if boxes := subtract(others, arrived):
+                yield Stray(self.walk.context, self.packets, last.copy(boxes))
 
 
 def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:
@@ -133,11 +140,9 @@ def sent_on_link(
     network: ReadNetwork, clients: list[PartyMember], server: PortAddress, traffic: Box, *, tracing: bool = False
 ) -> SetWalk:
     """Send requests from VMs of one switch straight to a server's MAC address."""
-    parties = (
-        Party(network, SENDER, dict(enumerate(clients, 1))),
-        Party(network, TARGET, {0: PartyMember(None, server)}),
-    )
-    context = WalkContext(network, *parties, tracing=tracing, visits=new_visits(network))
+    sender = Party(network, SENDER, dict(enumerate(clients, 1)))
+    receiver = Party(network, TARGET, {0: PartyMember(None, server)})
+    context = WalkContext(network, sender, receiver, tracing=tracing, visits=new_visits(network))
     packets = _first_packets(context, [traffic])
     packets.fields[slot.ETH_DST] = server.mac
     return SetWalk(context, [packets])
@@ -152,14 +157,17 @@ def _first_packets(context: WalkContext, traffic: list[Box]) -> PacketSet:
     if context.on_hosts:
         for host in (NO_HOST, *context.absent):
             boxes = having(sender.host, host, -1, boxes)[1]
+
     packets = entering(context.network.datapath(port.datapath), sender.port, sender.host, boxes)
     source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if sender.ipv6 else (slot.NW_SRC, slot.NW_DST)
-    packets.fields[source], packets.fields[destination] = sender.ip, target.ip
+    packets.fields[source] = sender.ip
+    packets.fields[destination] = target.ip
     for at, origin in _VARYING.items():
         values = spread(traffic, origin.dimension)
         is_single = values > 0 and values.bit_count() == 1 and (at == slot.NW_PROTO or not context.varies_ports)
         packets.fields[at] = lowest(values) if is_single else bits_of(origin)
     packets = _with_headers(packets, sender.mac, _SYN, ipv6=sender.ipv6)
+
     if context.visits is not None and context.network.is_compared:
         # The packets may never be sent, for example because their sender has no router.
         context.visits.setdefault((port.datapath, BEFORE_TABLES), []).append(packets.copy(packets.boxes))
@@ -179,17 +187,19 @@ def replies(context: WalkContext, arrival: PacketSet) -> Iterator[Sending]:
 
 
 def acknowledgment(context: WalkContext, request: Sending, reply: PacketSet) -> Sending | None:
-    """Send the third packet of the TCP handshake, if it may be treated differently from the first; otherwise return
-    None.
+    """Send the third packet of the TCP handshake, if it may be treated differently from the first.
 
     It may differ if the reply has bypassed conntrack, or if a logical switch's load balancer has chosen the backend. In
     the second case, the sender's ACLs see the VIP in the first packet, and the backend in all later ones.
     """
-    translating = (each.zone[0] for each in reply.connections if each.answer != turned(each.sent))
-    boxes = divide(reply.boxes, PROTOCOL, 1 << TCP)[0]
-    is_half_open = any(each.is_half_open for each in reply.connections)
-    if not boxes or (not is_half_open and all(context.network.datapath(each).is_router for each in translating)):
+    boxes, _ = divide(reply.boxes, PROTOCOL, 1 << TCP)
+    if not boxes:
         return None
+    is_half_open = any(entry.is_half_open for entry in reply.connections)
+    nat_zones = (entry.zone for entry in reply.connections if entry.answer != turned(entry.sent))
+    if not is_half_open and all(context.network.datapath(datapath).is_router for datapath, *_ in nat_zones):
+        return None
+
     packets = request.packets.copy(boxes)
     packets.connections = reply.connections
     packets.choices = reply.choices
@@ -198,17 +208,12 @@ def acknowledgment(context: WalkContext, request: Sending, reply: PacketSet) -> 
 
 
 def routed_in(context: WalkContext, left: PacketSet, localnet: LogicalPort, mac: Bits) -> Sending:
-    """Send requests that have left OVN to a MAC address behind `localnet`, as an external router on that port's VLAN
-    would.
-    """
-    packets = entering(
-        context.network.datapath(localnet.datapath), context.network.port_number(localnet.name), ANY_HOST, left.boxes
-    )
-    packets.fields[: slot.REG0], packets.connections, packets.choices = (
-        left.fields[: slot.REG0],
-        left.connections,
-        left.choices,
-    )
+    """Send requests that have left OVN to a MAC address behind `localnet`, as a router on that port's VLAN would."""
+    network = context.network
+    packets = entering(network.datapath(localnet.datapath), network.port_number(localnet.name), ANY_HOST, left.boxes)
+    packets.connections = left.connections
+    packets.choices = left.choices
+    packets.fields[: slot.REG0] = left.fields[: slot.REG0]
     packets.fields[slot.ETH_SRC] = UNKNOWN_MAC
     packets.fields[slot.ETH_DST] = mac
     return _forward(context, packets, packets.destination, partial(_at_target, context, packets))
@@ -233,45 +238,56 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
     """The packets that have reached their target: its port, or any port if the target is only an address."""
     target = context.receiver
     outport = last.fields[OUTPORT]
-    anywhere, boxes = divide(last.boxes, TARGET, target.portless)
+    for_addresses, for_ports = divide(last.boxes, TARGET, target.portless)
     if last.is_echo_reply:
-        return _at_sender(context, last.copy(anywhere))
-    if ends_of(last.fields) == turned(ends_of(sent.fields)) and not any(each.mark for each in last.connections):
+        return _at_sender(context, last.copy(for_addresses))
+    if ends_of(last.fields) == turned(ends_of(sent.fields)) and not any(entry.mark for entry in last.connections):
         # Report no arrival: the packet has no L4 ports and was sent to the router's SNAT address, so conntrack has
         # mistaken it for a reply. Hairpin traffic of a load balancer looks the same, but has a `ct_mark`.
         return []
-    port = context.network.port_at(outport) if anywhere else None
-    if port and (elsewhere := addresses_elsewhere(context.network, port)):
-        anywhere = within(last.destination, elsewhere, anywhere)[1]
-    # A packet that returns to its sender's network arrives only if OVN has translated both addresses, so that the reply
-    # passes OVN too.
-    is_translated = last.destination != sent.destination and last.source != sent.source
-    if (
-        port
-        and port.kind in OUTWARD
-        and outport == context.sender.port
-        and not (is_translated and port.kind == "localnet")
-    ):
-        anywhere = []
-    elif port and _is_bystander(context, port, last):
-        anywhere = neighbors.owned(context, port, last.copy(anywhere))[0]
-    elif port and (port.kind in OUTWARD or "unknown" in port.addresses) and last.destination == sent.destination:
+
+    if for_addresses and (port := context.network.port_at(outport)):
+        for_addresses = _at_address(context, sent, last, port, for_addresses)
+    at_ports, _ = equal(outport, target.port, for_ports)
+    arrivals = at_ports + for_addresses
+    if target.external:
+        arrivals += _at_external_port(context, last)
+    return arrivals
+
+
+def _at_address(
+    context: WalkContext, sent: PacketSet, last: PacketSet, port: LogicalPort, boxes: list[Box]
+) -> list[Box]:
+    """Of the packets for a target without a port, those that a machine behind the output `port` accepts."""
+    network = context.network
+    if elsewhere := addresses_elsewhere(network, port):
+        _, boxes = within(last.destination, elsewhere, boxes)
+
+    has_new_destination = last.destination != sent.destination
+    if port.kind in OUTWARD and last.fields[OUTPORT] == context.sender.port:
+        # A packet that returns to its sender's network arrives only if OVN has translated both addresses, so that the
+        # reply passes OVN too.
+        is_translated = has_new_destination and last.source != sent.source
+        if not is_translated or port.kind != "localnet":
+            return []
+
+    if _is_bystander(context, port, last):
+        boxes, _ = neighbors.owned(context, port, last.copy(boxes))
+    elif (port.kind in OUTWARD or "unknown" in port.addresses) and not has_new_destination:
         # Exclude the addresses of routers, NAT rules and load balancers, because no machine owns them.
-        anywhere = divide(anywhere, TARGET, target.virtual)[1]
-    elif port and port.kind in PHYSICAL:
+        _, boxes = divide(boxes, TARGET, context.receiver.virtual)
+    elif port.kind in PHYSICAL:
         # Exclude packets for a VM's address: a load balancer or NAT rule chose the VM, but a route or policy has sent
         # them outside.
-        anywhere = within(last.destination, vm_addresses(context.network, last.ipv6), anywhere)[1]
-    elif port and port.kind in MACHINES and last.destination != sent.destination:
+        _, boxes = within(last.destination, vm_addresses(network, last.ipv6), boxes)
+    elif port.kind in MACHINES and has_new_destination:
         # Exclude packets for another VM's address, which arrive here if this port has the VIP and has answered the ARP
         # request for it.
-        own, others = neighbors.owned(context, port, last.copy(anywhere))
-        anywhere = own + (
-            within(last.destination, vm_addresses(context.network, last.ipv6), others)[1] if others else []
-        )
-    return (
-        equal(outport, target.port, boxes)[0] + anywhere + (_at_external_port(context, last) if target.external else [])
-    )
+        own, others = neighbors.owned(context, port, last.copy(boxes))
+        if others:
+            _, others = within(last.destination, vm_addresses(network, last.ipv6), others)
+        boxes = own + others
+    return boxes
 
 
 def _at_external_port(context: WalkContext, last: PacketSet) -> list[Box]:
@@ -282,12 +298,12 @@ def _at_external_port(context: WalkContext, last: PacketSet) -> list[Box]:
     target = context.receiver
     mac = last.fields[slot.ETH_DST]
     port = context.network.port_at(last.fields[OUTPORT])
-    boxes = divide(
-        last.boxes, TARGET, target.external & on_segments(context.network, target).get(port, 0) if port else 0
-    )[0]
+    on_segment = on_segments(context.network, target).get(port, 0) if port else 0
+    boxes, _ = divide(last.boxes, TARGET, target.external & on_segment)
     if mac == UNKNOWN_MAC and last.assumed:
         # The machine of a disabled port has answered ARP from the physical network.
-        return equal(last.assumed[-1][0], target.ip, boxes)[0]
+        next_hop, _ = last.assumed[-1]
+        return equal(next_hop, target.ip, boxes)[0]
     return equal(mac, target.mac, boxes)[0]
 
 
@@ -311,44 +327,47 @@ def _is_ignored(context: WalkContext, last: PacketSet) -> bool:
     return port is not None and is_unicast and _is_bystander(context, port, last) and mac not in macs_in(port.addresses)
 
 
-def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
+def _send(context: WalkContext, packets: PacketSet, arrived: ArrivalFilter) -> Iterator[Sending]:
     """Send packets by the routes that their sender is known to have.
 
     Without such a route, send them by the addresses of the switch.
     """
-    left = packets.boxes
+    unsent = packets.boxes
     routers = [own for _, own in context.network.routers(packets.datapath.uuid)]
     is_external = context.network.kind_at(packets.fields[INPORT]) == "localnet"
     for hop, routed in _by_known_routes(context, packets):
         next_hop = packets.destination if hop == ON_LINK else hop
         sendings = [Sending(routed)] if hop == NO_ROUTE else _to_hop(context, routed, next_hop, arrived)
         for sending in sendings:
-            # Clouds name a router in DHCP even for a subnet that has none. The cause is then the missing router, and
-            # not the route.
-            if (
-                sending.is_resolved
-                or is_external
-                or hop <= ON_LINK
-                or in_networks(packets.source, routers, sending.packets.boxes)[0]
-            ):
-                left = subtract(left, sending.packets.boxes)
-                yield sending
-    if left or not packets.boxes:
-        yield from _by_subnets(context, packets.copy(left), arrived)
+            is_router_silent = hop > ON_LINK and not sending.is_resolved
+            if is_router_silent and not is_external:
+                in_router_subnet, _ = in_networks(packets.source, routers, sending.packets.boxes)
+                if not in_router_subnet:
+                    # Clouds name a router in DHCP even for a subnet that has none. The cause is then the missing
+                    # router, and not the route.
+                    continue
+            unsent = subtract(unsent, sending.packets.boxes)
+            yield sending
+
+    if unsent or not packets.boxes:
+        yield from _by_subnets(context, packets.copy(unsent), arrived)
 
 
 def _by_known_routes(context: WalkContext, packets: PacketSet) -> Iterator[tuple[int, PacketSet]]:
+    """Group the packets for which the sender has a known route by their next hop."""
     network = context.network
-    localnet = context.network.localnet_at(packets.fields[INPORT])
+    localnet = network.localnet_at(packets.fields[INPORT])
     if localnet is None:
-        yield from (
-            (hop, packets.copy(tidy(boxes))) for hop, boxes in routing.by_next_hop(network, packets).items() if boxes
-        )
+        for hop, boxes in routing.by_next_hop(network, packets).items():
+            if boxes:
+                yield hop, packets.copy(tidy(boxes))
         return
+
     for port, hop, boxes in routing.from_outside(context, packets, localnet):
         if boxes:
             routed = packets.copy(tidy(boxes))
-            routed.datapath, routed.fields[INPORT] = network.datapath(port.datapath), network.port_number(port.name)
+            routed.datapath = network.datapath(port.datapath)
+            routed.fields[INPORT] = network.port_number(port.name)
             yield hop, routed
 
 
@@ -370,66 +389,92 @@ def _at_sender(context: WalkContext, last: PacketSet) -> list[Box]:
 
 
 def _by_subnets(
-    context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]], *, forwards: bool = False
+    context: WalkContext, packets: PacketSet, arrived: ArrivalFilter, *, any_router: bool = False
 ) -> Iterator[Sending]:
-    """Send packets directly if their receiver is in the sender's subnet.
+    """Send packets directly if their receiver is in the sender's subnet, and otherwise through routers.
 
-    Otherwise try each router of the subnet until they arrive.
+    A VM normally uses only the routers in its own subnet. With `any_router`, it may use every router on the switch, as
+    a sender outside always does.
     """
-    routers = [address for _, address in context.network.routers(packets.datapath.uuid) if address.ipv6 == packets.ipv6]
-    # A VM can use only the routers in its own subnet, whereas an external router can use every router on the switch.
-    forwards = forwards or context.network.kind_at(packets.fields[INPORT]) in OUTWARD
-    routed, alone = (packets.boxes, []) if forwards and routers else in_networks(packets.source, routers, packets.boxes)
-    if context.answering and routers and alone:
-        routed = packets.boxes
-        alone = []
-        forwards = True
-    elif routers and alone:
-        others, alone = divide(alone, context.sender.dimension, routing.with_router(context.sender, routers))
+    network = context.network
+    routers = [address for _, address in network.routers(packets.datapath.uuid) if address.ipv6 == packets.ipv6]
+    inport_kind = network.kind_at(packets.fields[INPORT])
+    any_router = any_router or inport_kind in OUTWARD
+
+    with_router = packets.boxes
+    without_router: list[Box] = []
+    if not any_router or not routers:
+        with_router, without_router = in_networks(packets.source, routers, packets.boxes)
+    if routers and without_router and context.answering:
+        with_router = packets.boxes
+        without_router = []
+        any_router = True
+    elif routers and without_router:
+        senders = routing.with_router(context.sender, routers)
+        others, without_router = divide(without_router, context.sender.dimension, senders)
         if others:
-            yield from _by_subnets(context, packets.copy(others), arrived, forwards=True)
-    near, far = routing.on_link(packets, routers, routed, forwards=forwards)
-    if context.network.kind_at(packets.fields[INPORT]) in PHYSICAL and not context.tracing:
+            yield from _by_subnets(context, packets.copy(others), arrived, any_router=True)
+
+    on_link, remote = routing.on_link(packets, routers, with_router, forwards=any_router)
+    if inport_kind in PHYSICAL and not context.tracing:
         # Drop packets from the internet to private addresses, to which it has no routes. When tracing, send them
         # anyway, because their path shows which NAT rule is missing.
-        far = subtract(
-            far,
-            in_networks(packets.destination, PRIVATE, routing.from_internet(context, packets.copy(far), routers))[0],
-        )
-    beside, alone = routing.beside(context, packets.copy(alone)) if alone else ([], [])
-    if near or beside:
-        yield from _to_hop(context, packets.copy(tidy(near + beside)), packets.destination, arrived)
-    if alone and not all(router.has_subnet for router in routers):
-        yield from _by_subnets(context, packets.copy(alone), arrived, forwards=True)
-    elif alone:
-        yield Sending(packets.copy(alone))
-    gateways = physical_routers(context.network, packets.datapath.uuid) if far and not forwards else []
-    for gateway in gateways:
-        # On a provider network, send packets for public addresses to the physical router, which is the VMs' default
-        # gateway.
-        private, public = in_networks(packets.destination, PRIVATE, far) if gateway.ipv6 == packets.ipv6 else (far, [])
-        if public:
-            yield from _to_hop(context, packets.copy(public), gateway.ip, arrived)
-        far = private
-    if far:
-        for router in routers:
-            boxes = far if forwards else in_networks(packets.source, [router], far)[0]
-            is_guessed = not forwards and any(
-                each is not router and router.covers(each) for each in (*routers, *gateways)
-            )
-            if boxes:
-                for sending in _to_hop(context, packets.copy(boxes), router.ip, arrived):
-                    yield replace(sending, is_guessed=is_guessed)
-                    far = (
-                        []
-                        if router is routers[-1]
-                        else subtract(far, (box for each in sending.arrivals for box in each.boxes))
-                    )
+        from_internet = routing.from_internet(context, packets.copy(remote), routers)
+        unroutable, _ = in_networks(packets.destination, PRIVATE, from_internet)
+        remote = subtract(remote, unroutable)
+    if without_router:
+        for_neighbors, without_router = routing.beside(context, packets.copy(without_router))
+        on_link = on_link + for_neighbors
+
+    if on_link:
+        yield from _to_hop(context, packets.copy(tidy(on_link)), packets.destination, arrived)
+    if without_router and not all(router.has_subnet for router in routers):
+        yield from _by_subnets(context, packets.copy(without_router), arrived, any_router=True)
+    elif without_router:
+        yield Sending(packets.copy(without_router))
+    if remote:
+        yield from _through_routers(context, packets, remote, routers, arrived, any_router=any_router)
 
 
-def _to_hop(
-    context: WalkContext, packets: PacketSet, hop: Bits, arrived: Callable[[PacketSet], list[Box]]
+def _through_routers(
+    context: WalkContext,
+    packets: PacketSet,
+    pending: list[Box],
+    routers: list[PortAddress],
+    arrived: ArrivalFilter,
+    *,
+    any_router: bool,
 ) -> Iterator[Sending]:
+    """Send the `pending` part of some packets to each router that their sender can use, until they arrive."""
+    # On a provider network, send packets for public addresses to the physical router, which is the VMs' default
+    # gateway.
+    gateways = [] if any_router else physical_routers(context.network, packets.datapath.uuid)
+    for gateway in gateways:
+        if gateway.ipv6 == packets.ipv6:
+            pending, public = in_networks(packets.destination, PRIVATE, pending)
+            if public:
+                yield from _to_hop(context, packets.copy(public), gateway.ip, arrived)
+    if not pending:
+        return
+
+    for router in routers:
+        if any_router:
+            boxes = pending
+            is_guessed = False
+        else:
+            boxes, _ = in_networks(packets.source, [router], pending)
+            is_guessed = any(other is not router and router.covers(other) for other in (*routers, *gateways))
+        if not boxes:
+            continue
+        for sending in _to_hop(context, packets.copy(boxes), router.ip, arrived):
+            yield replace(sending, is_guessed=is_guessed)
+            if router is routers[-1]:
+                pending = []
+            else:
+                pending = subtract(pending, (box for arrival in sending.arrivals for box in arrival.boxes))
+
+
+def _to_hop(context: WalkContext, packets: PacketSet, hop: Bits, arrived: ArrivalFilter) -> Iterator[Sending]:
     """Resolve the MAC address of the next hop, and send the packets to it."""
     asker = packets.copy()
     if not packets.ipv6 and context.network.kind_at(packets.fields[INPORT]) in OUTWARD:
@@ -447,21 +492,13 @@ def _neighbor_of(address: Bits, boxes: list[Box]) -> Bits:
     dimension = dimension_of(address)
     if dimension is None:
         return number_at(address, 0) ^ 1
-    return bits_of(
-        Tabulated(
-            dimension, 32, {element: number_at(address, element) ^ 1 for element in members(spread(boxes, dimension))}
-        )
-    )
+    elements = members(spread(boxes, dimension))
+    addresses = {element: number_at(address, element) ^ 1 for element in elements}
+    return bits_of(Tabulated(dimension, 32, addresses))
 
 
-def _forward(
-    context: WalkContext, packets: PacketSet, hop: Bits | None, arrived: Callable[[PacketSet], list[Box]]
-) -> Sending:
+def _forward(context: WalkContext, packets: PacketSet, hop: Bits | None, arrived: ArrivalFilter) -> Sending:
+    """Follow packets that have their next hop's MAC address through the logical flows."""
     walk = SetWalk(context, [packets])
-    return Sending(
-        packets,
-        hop,
-        walk,
-        tuple(last.copy(boxes) for last in walk.delivered if (boxes := arrived(last))),
-        is_resolved=True,
-    )
+    arrivals = tuple(last.copy(boxes) for last in walk.delivered if (boxes := arrived(last)))
+    return Sending(packets, hop, walk, arrivals, is_resolved=True)

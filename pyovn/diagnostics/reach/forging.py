@@ -122,44 +122,48 @@ class ForgedWalk(SetWalk):
         super().__init__(context, sets)
 
     def send(self, packets: PacketSet) -> None:
+        """Like `SetWalk.send`, but only for the packets that can still reach a watched port."""
         watch = self._watch
         destination = packets.destination
-        if packets.source == DESTINATION[watch.ipv6] or (
-            not isinstance(destination, int) and destination != DESTINATION[watch.ipv6]
-        ):
+        as_sent = DESTINATION[watch.ipv6]
+        is_translated = isinstance(destination, int)
+        is_reply = packets.source == as_sent or (not is_translated and destination != as_sent)
+        if is_reply:
             self.reflected.append(packets)
             return
-        if packets.table == 0 and packets.pipeline is Pipeline.INGRESS:
+
+        starts_pipeline = packets.table == 0
+        if starts_pipeline and packets.pipeline is Pipeline.INGRESS:
             # Forget the conntrack entries of switch ports, so that more packet sets can be merged. A connection's first
             # packet never enters such a zone twice.
-            packets.connections = tuple(
-                each for each in packets.connections if self.network.datapath(each.zone[0]).is_router
-            )
-        if packets.datapath.uuid not in watch.near and (packets.table == 0 or isinstance(destination, int)):
+            of_routers = [entry for entry in packets.connections if self.network.datapath(entry.zone[0]).is_router]
+            packets.connections = tuple(of_routers)
+        if packets.datapath.uuid not in watch.near and (starts_pipeline or is_translated):
             packets.boxes = self._sent_to(packets, watch.destinations)
-        if packets.table == 0 and packets.pipeline is Pipeline.EGRESS:
+        if starts_pipeline and packets.pipeline is Pipeline.EGRESS:
             packets.boxes = self._of_interest(packets)
         if packets.boxes:
             super().send(packets)
 
     def _sent_to(self, packets: PacketSet, addresses: RangeSet) -> list[Box]:
-        if not isinstance(packets.destination, int):
+        """The packets that are now for one of these addresses, or have been translated from a watched address."""
+        destination = packets.destination
+        if not isinstance(destination, int):
             return divide(packets.boxes, IP_DST, addresses)[0]
-        return (
-            packets.boxes
-            if addresses.has(packets.destination)
-            else divide(packets.boxes, IP_DST, self._watch.translated)[0]
-        )
+        if addresses.has(destination):
+            return packets.boxes
+        return divide(packets.boxes, IP_DST, self._watch.translated)[0]
 
     def _of_interest(self, packets: PacketSet) -> list[Box]:
         """Of the packets that enter an egress pipeline, return those whose delivery matters for the `Watch`."""
-        outport = packets.fields[OUTPORT]
         watch = self._watch
-        port = self.network.port_at(outport)
-        if watch.bystanders and port and (peer := self.network.peer(port)) and peer.datapath in watch.bystanders:
+        port = self.network.port_at(packets.fields[OUTPORT])
+        if port is None:
             return []
-        if port is None or port.kind not in MACHINES or port.name in watch.ports:
-            return packets.boxes if port else []
+        if watch.bystanders and (peer := self.network.peer(port)) and peer.datapath in watch.bystanders:
+            return []
+        if port.kind not in MACHINES or port.name in watch.ports:
+            return packets.boxes
         is_diverted = not is_chosen(packets.fields[slot.ETH_DST]) or port.name in watch.relays
         return self._sent_to(packets, watch.addresses if is_diverted else NOTHING)
 
@@ -171,59 +175,72 @@ class ForgedWalk(SetWalk):
                 "there are too many kinds of packets to analyze; list fewer VMs in each line of the check file"
             )
         left = packets.boxes
-        for _, rivals in groupby(flows, lambda flow: flow.priority):
+        for _, same_priority in groupby(flows, lambda flow: flow.priority):
             before = left
-            taken = set[str]()
-            for flow in rivals:
-                if taken - {flow.actions} and "^" not in flow.match:
+            applied_actions = set[str]()
+            for flow in same_priority:
+                if applied_actions - {flow.actions} and "^" not in flow.match:
                     self._try_again(flow, packets, before, left)
                 if "@" in flow.match:
                     self._try_as_pyovn(flow, packets, before)
                 rest = self._try(flow, packets, left) if left else left
-                if rest is not left and len(taken) < 2:
-                    taken.add(flow.actions)
+                if rest is not left and len(applied_actions) < 2:
+                    applied_actions.add(flow.actions)
                 left = rest
             if not left:
                 break
         return left
 
     def _try_again(self, flow: sb.LogicalFlow, packets: PacketSet, before: list[Box], left: list[Box]) -> None:
-        matching = self._split(flow, packets, before)[0]
-        if matching and (contested := subtract(matching, self._split(flow, packets, left)[0])):
+        """Apply a flow to the packets that another flow of its priority has already taken.
+
+        Those are the packets that were unmatched `before` this priority, and are no longer `left`.
+        """
+        matching, _ = self._split(flow, packets, before)
+        if not matching:
+            return
+        uncontested, _ = self._split(flow, packets, left)
+        if contested := subtract(matching, uncontested):
             doubtful = packets.copy(contested)
             doubtful.doubt = doubtful.doubt or EQUAL_PRIORITY
             self._try(flow, doubtful, contested)
 
     def _try_as_pyovn(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> None:
-        """Apply a flow that only upstream's hosts ignore to the packets on an unknown host, which `match_predicate`
-        counts among those.
+        """Apply a flow that only upstream's hosts ignore to the packets on an unknown host.
+
+        `match_predicate` treats an unknown host as one of upstream's, but it may run pyovn.
         """
         empty = empty_groups(self.network, packets.datapath.key, optional_groups(flow.match))
-        if empty and _is_mixed_fleet(self.network):
-            doubtful = packets.copy(within(packets.fields[HOST], [(ANY_HOST, NO_HOST)], boxes)[0])
-            doubtful.doubt = doubtful.doubt or MIXED_FLEET
-            # In quotes, an empty group is the name of a port that does not exist.
-            match = respelled(
-                flow.match, lambda token: quote(token.text) if token.kind == "@" and token.name in empty else token.text
-            )
-            if doubtful.boxes:
-                self._try(row_with(flow, match=match), doubtful, doubtful.boxes)
+        if not empty or not _is_mixed_fleet(self.network):
+            return
+        on_unknown_host, _ = within(packets.fields[HOST], [(ANY_HOST, NO_HOST)], boxes)
+        if not on_unknown_host:
+            return
+
+        doubtful = packets.copy(on_unknown_host)
+        doubtful.doubt = doubtful.doubt or MIXED_FLEET
+        # In quotes, an empty group is the name of a port that does not exist.
+        match = _quote_groups(flow.match, empty)
+        self._try(row_with(flow, match=match), doubtful, on_unknown_host)
 
     def _test(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> Divided:
-        """Like `SetWalk._test`, but flows cannot match the L4 ports of fragments, unless they read the ports from
-        conntrack.
-        """
+        """Like `SetWalk._test`, but flows see the L4 ports of fragments only if they read them from conntrack."""
         if not _tests_transport(flow.match):
             return super()._test(flow, packets, boxes)
         if packets.fields[slot.CT_STATE] and self.network.is_translated(flow):
             return match_predicate(flow.match)(self.network, packets.as_tracked(), boxes)
+
         whole, fragments = having(packets.fields[slot.NW_FRAG], 0, slot.FRAG_ANY, boxes)
-        inside, outside = super()._test(flow, packets, whole)
-        for is_later, some in enumerate(having(packets.fields[slot.NW_FRAG], 0, slot.FRAG_LATER, fragments)):
-            more, less = super()._test(flow, _as_fragment(packets, is_later=bool(is_later)), some) if some else ([], [])
-            inside = inside + more
-            outside = outside + less
-        return (tidy(inside), tidy(outside)) if inside else ([], boxes)
+        matching, others = super()._test(flow, packets, whole)
+        first, later = having(packets.fields[slot.NW_FRAG], 0, slot.FRAG_LATER, fragments)
+        for part, is_later in ((first, False), (later, True)):
+            if part:
+                hits, misses = super()._test(flow, _as_fragment(packets, is_later=is_later), part)
+                matching = matching + hits
+                others = others + misses
+        if not matching:
+            return [], boxes
+        return tidy(matching), tidy(others)
 
 
 @remembered
@@ -236,46 +253,53 @@ def _tests_transport(match: str) -> bool:
     return bool(re.search(r"\b(tcp|udp|sctp|icmp[46]?|igmp|mldv[12]|nd(_\w+)?|ip\.proto)\b", match))
 
 
+def _quote_groups(match: str, groups: Collection[str]) -> str:
+    """A match with these port groups in quotes."""
+    return respelled(
+        match, lambda token: quote(token.text) if token.kind == "@" and token.name in groups else token.text
+    )
+
+
 def _as_fragment(packets: PacketSet, *, is_later: bool) -> PacketSet:
     """The packets with the fields that ovs-vswitchd extracts from IP fragments: the L4 ports are 0."""
-    seen = packets.copy()
-    seen.fields[slot.TP_SRC] = seen.fields[slot.TP_DST] = 0
+    fragment = packets.copy()
+    fragment.fields[slot.TP_SRC] = 0
+    fragment.fields[slot.TP_DST] = 0
     if is_later:
-        seen.fields[slot.TCP_FLAGS], seen.fields[slot.NW_PROTO] = (
-            0,
-            IPV6_FRAGMENT if packets.ipv6 else packets.fields[slot.NW_PROTO],
-        )
-    return seen
+        fragment.fields[slot.TCP_FLAGS] = 0
+        if packets.ipv6:
+            fragment.fields[slot.NW_PROTO] = IPV6_FRAGMENT
+    return fragment
 
 
 def _with_symbolic_sources(packets: PacketSet) -> PacketSet:
-    """Move the source addresses that routers have set into extra dimensions, so that the packets of all routers merge
-    into one set.
-    """
+    """Move the source addresses that routers have set into extra dimensions, so that all routers' packets merge."""
+    # For each extra dimension, its new values; None if an earlier round has set them.
     extra: list[RangeSet | None] = []
-    for field, (value, anything) in headers.REWRITTEN[packets.ipv6].items():
+    for field, (symbol, anything) in headers.REWRITTEN[packets.ipv6].items():
         source = packets.fields[field]
         if isinstance(source, int):
             extra.append(exactly([source]))
-            packets.fields[field] = value
-        elif source == value:
+            packets.fields[field] = symbol
+        elif source == symbol:
             extra.append(None)
         else:
             extra.append(anything)
-    packets.boxes = [
-        (*box[:DIMENSIONS], *(box[at] if values is None else values for at, values in enumerate(extra, DIMENSIONS)))
-        for box in packets.boxes
-    ]
+
+    boxes = []
+    for box in packets.boxes:
+        sources = [box[at] if values is None else values for at, values in enumerate(extra, DIMENSIONS)]
+        boxes.append((*box[:DIMENSIONS], *sources))
+    packets.boxes = boxes
     return packets
 
 
 def _as_sent(packets: PacketSet) -> PacketSet:
     """The packets without the extra dimensions of `_with_symbolic_sources`."""
-    return (
-        packets
-        if len(packets.boxes[0]) == DIMENSIONS
-        else packets.copy(tidy([box[:DIMENSIONS] for box in packets.boxes]))
-    )
+    if len(packets.boxes[0]) == DIMENSIONS:
+        return packets
+    boxes = [box[:DIMENSIONS] for box in packets.boxes]
+    return packets.copy(tidy(boxes))
 
 
 def standing_for(packets: PacketSet, boxes: Collection[Box]) -> Collection[Box]:
@@ -314,30 +338,34 @@ class Attack:
         self.network = network
         self.spoofers = spoofers
         self.watch = watch
-        network.memory.note_walk()
-        self._party = Party(network, SENDER, {element: each.member for element, each in spoofers.items()})
-        nobody = Party(network, TARGET, {0: PartyMember(None, PortAddress(0, watch.ipv6, 0))})
-        watched = {name: addresses.ranges() for name, addresses in watch.ports.items()}
-        context = WalkContext(
-            network, self._party, nobody, tracing=tracing, visits=new_visits(network), watched=watched
-        )
-        self.context = context
-        limit = network.steps + max_steps
         self.delivered: list[PacketSet] = []
         self.reflected: list[PacketSet] = []
         self._returned: dict[tuple[Any, ...], list[Box]] = {}
+        """For each combination of fields and doubt, the packets that have entered again from a physical network."""
         self._known_routes: dict[str, dict[int, Sequence[Range]]] = {}
         self._watched = frozenset(watch.ports)
-        self._entries = {
-            (each.outsider, each.member.port): each for each in spoofers.values() if each.outsider is not None
-        }
-        self._outsiders = sum(1 << element for element, each in spoofers.items() if each.outsider is not None)
-        sets = list(self._sent(packets))
+
+        outsiders = {element: spoofer for element, spoofer in spoofers.items() if spoofer.outsider is not None}
+        self._entries = {(spoofer.outsider, spoofer.member.port): spoofer for spoofer in outsiders.values()}
+        self._outsiders = sum(1 << element for element in outsiders)
+
+        network.memory.note_walk()
+        self._party = Party(network, SENDER, {element: spoofer.member for element, spoofer in spoofers.items()})
+        nobody = Party(network, TARGET, {0: PartyMember(None, PortAddress(0, watch.ipv6, 0))})
+        watched = {name: addresses.ranges() for name, addresses in watch.ports.items()}
+        visits = new_visits(network)
+        self.context = WalkContext(network, self._party, nobody, tracing=tracing, visits=visits, watched=watched)
+        self._follow(packets, limit=network.steps + max_steps)
+
+    def _follow(self, packets: list[Box], limit: int) -> None:
+        """Walk the logical flows in rounds, until no new packets come back from the physical networks."""
+        sets = list(self._initial_packets(packets))
         while sets:
-            walk = ForgedWalk(context, sets, watch, limit)
+            walk = ForgedWalk(self.context, sets, self.watch, limit)
             self.delivered += map(_as_sent, walk.delivered)
-            self.reflected += (_as_sent(each) for each in walk.reflected if each.boxes)
-            sets = list(self._new([again for each in walk.delivered for again in self._returning(each)]))
+            self.reflected += (_as_sent(reply) for reply in walk.reflected if reply.boxes)
+            reentries = [reentry for departure in walk.delivered for reentry in self._reentries(departure)]
+            sets = list(self._unseen_packets(reentries))
 
     def meets(self, flows: dict[tuple[str, TableId], set[str]]) -> bool:
         """Whether any packet has reached one of the logical tables in `flows`, which is keyed by (datapath, table)."""
@@ -347,126 +375,120 @@ class Attack:
         """The initial fields of a spoofer's packets."""
         fields: list[Bits] = [0] * (HOST + 1)
         headers.choose_freely(fields, ipv6=self.watch.ipv6)
-        fields[INPORT], fields[HOST] = self._party.port, self._party.host
+        fields[INPORT] = self._party.port
+        fields[HOST] = self._party.host
         if spoofer.sources is None:
-            fields[slot.ETH_SRC], fields[slot.IPV6_SRC if self.watch.ipv6 else slot.NW_SRC] = (
-                self._party.mac,
-                self._party.ip,
-            )
+            fields[slot.ETH_SRC] = self._party.mac
+            fields[slot.IPV6_SRC if self.watch.ipv6 else slot.NW_SRC] = self._party.ip
         return fields
 
-    def _sent(self, packets: list[Box]) -> Iterator[PacketSet]:
-        alike: dict[tuple[Any, ...], tuple[Spoofer, int]] = {}
-        for element, spoofer in self.spoofers.items():
-            assert spoofer.member.port is not None
-            key = spoofer.member.port.datapath, spoofer.member.port.kind in OUTWARD, *spoofer[1:]
-            alike[key] = spoofer, alike.get(key, (spoofer, 0))[1] | 1 << element
-        for (datapath, is_outward, *_), (spoofer, elements) in alike.items():
+    def _initial_packets(self, packets: list[Box]) -> Iterator[PacketSet]:
+        """The packets as they are sent. The spoofers of a switch that can use the same addresses share one set."""
+        groups: dict[tuple[Any, ...], list[int]] = {}
+        for element, (member, *addresses) in self.spoofers.items():
+            assert member.port is not None
+            key = member.port.datapath, member.port.kind in OUTWARD, *addresses
+            groups.setdefault(key, []).append(element)
+
+        for elements in groups.values():
+            spoofer = self.spoofers[elements[-1]]
+            port = spoofer.member.port
+            assert port is not None
             allowed: dict[int, object] = {
-                SENDER: elements,
-                ETH_DST: spoofer.macs - self._bystanders(datapath),
+                SENDER: sum(1 << element for element in elements),
+                ETH_DST: spoofer.macs - self._bystanders(port.datapath),
                 IP_DST: spoofer.destinations,
             }
-            sources = {} if spoofer.sources is None else {IP_SRC: spoofer.sources, ETH_SRC: spoofer.source_macs}
-            sent = PacketSet(
-                self.network.datapath(datapath), self.fields_of(spoofer), headers.restricted(packets, allowed | sources)
-            )
-            if is_outward and spoofer.member.port and self.network.host_of(spoofer.member.port) == ANY_HOST:
+            if spoofer.sources is not None:
+                allowed[IP_SRC] = spoofer.sources
+                allowed[ETH_SRC] = spoofer.source_macs
+
+            switch = self.network.datapath(port.datapath)
+            sent = PacketSet(switch, self.fields_of(spoofer), headers.restricted(packets, allowed))
+            if port.kind in OUTWARD and self.network.host_of(port) == ANY_HOST:
                 sent.fields[HOST] = ANY_HOST
             if sent.boxes:
                 yield sent
 
     def _bystanders(self, switch: str) -> RangeSet:
-        """The MAC addresses of a switch whose frames need not be followed: those of unwatched VMs, and of
-        `Watch.bystanders`.
-        """
-        ports = [] if self.watch.translated or self.watch.relays else self.network.ports(switch)
-        idle, others = (
-            {
-                mac_in(port.addresses)
-                for port in ports
-                if (port.kind == "" and port.name not in self.watch.ports) == is_idle
-            }
-            for is_idle in (True, False)
-        )
-        if self.watch.bystanders:
-            routers = self.network.routers(switch)
-            ignored = {own.mac for _, own in routers} - {
-                own.mac for port, own in routers if port.datapath not in self.watch.bystanders
-            }
-            idle = idle | ignored
-            others = others - ignored
-        return exactly(idle - others - {UNKNOWN_MAC})
+        """A switch's MAC addresses whose frames need not be followed: of unwatched VMs, and of `Watch.bystanders`."""
+        watch = self.watch
+        ignored = set()
+        followed = set()
+        if not watch.translated and not watch.relays:
+            for port in self.network.ports(switch):
+                if port.kind == "" and port.name not in watch.ports:
+                    ignored.add(mac_in(port.addresses))
+                else:
+                    followed.add(mac_in(port.addresses))
+        ignored -= followed
 
-    def _returning(self, packets: PacketSet) -> Iterator[PacketSet]:
+        if watch.bystanders:
+            routers = self.network.routers(switch)
+            of_other_routers = {own.mac for port, own in routers if port.datapath not in watch.bystanders}
+            ignored |= {own.mac for _, own in routers} - of_other_routers
+        return exactly(ignored - {UNKNOWN_MAC})
+
+    def _reentries(self, packets: PacketSet) -> Iterator[PacketSet]:
         """Packets that have left by a localnet port, as they enter again: directly, or through an external router."""
-        port = self.network.localnet_at(packets.fields[OUTPORT])
+        network = self.network
+        port = network.localnet_at(packets.fields[OUTPORT])
         if port is None:
             return
-        network = self.network
         mac = packets.fields[slot.ETH_DST]
         outsiders = self._able_to_send(packets)
-        is_inside = isinstance(mac, int) and any(
-            contains(each.macs, mac) for each in attachments(network, network.segment(port))
-        )
-        is_routed = self.watch.through_external_routers and not is_inside
-        for ports in physical_ports(network).values():
-            for other in ports:
-                boxes = self._not_sent_directly(other, outsiders, packets.boxes)
-                if (
-                    other.kind == "localnet"
-                    and l2_segment(network, other) == l2_segment(network, port)
-                    and not is_foreign(network, other, mac)
-                ):
-                    # Always follow frames that a router has addressed to some other VM, which may forward them.
-                    beside = (
-                        boxes
-                        if is_chosen(mac) or mac in _listeners(network, other.datapath, self._watched)
-                        else packets.boxes
-                    )
-                    if beside:
-                        yield self._entering(packets, other, beside)
-                if boxes and is_routed:
-                    yield from self._routed(packets, port, other, boxes)
+        is_for_ovn = False
+        if isinstance(mac, int):
+            on_segment = attachments(network, network.segment(port))
+            is_for_ovn = any(contains(attachment.macs, mac) for attachment in on_segment)
+        is_routed = self.watch.through_external_routers and not is_for_ovn
 
-    def _routed(
+        for entries in physical_ports(network).values():
+            for entry in entries:
+                boxes = self._not_sent_directly(entry, outsiders, packets.boxes)
+                is_same_segment = entry.kind == "localnet" and l2_segment(network, entry) == l2_segment(network, port)
+                if is_same_segment and not is_foreign(network, entry, mac):
+                    # Always follow frames that a router has addressed to some other VM, which may forward them.
+                    for_other_vm = not is_chosen(mac) and mac not in _listeners(network, entry.datapath, self._watched)
+                    switched = packets.boxes if for_other_vm else boxes
+                    if switched:
+                        yield self._enter(packets, entry, switched)
+                if boxes and is_routed:
+                    yield from self._through_router(packets, port, entry, boxes)
+
+    def _through_router(
         self, packets: PacketSet, port: LogicalPort, entry: LogicalPort, boxes: list[Box]
     ) -> Iterator[PacketSet]:
         """Packets that have left by `port`, as a physical router may send them to `entry`."""
-        boxes = within(
-            packets.destination,
-            forwarded_between(self.network, port.datapath, entry.datapath, packets.ipv6).ranges(),
-            boxes,
-        )[0]
-        for listener, routable in self._routes(entry.datapath).items():
-            if routed := within(packets.destination, routable, boxes)[0]:
-                again = self._entering(packets, entry, routed)
-                again.fields[slot.ETH_SRC] = UNKNOWN_MAC
-                again.fields[slot.ETH_DST] = listener
-                again.doubt = OUTSIDE_ROUTER
-                yield again
+        forwardable = forwarded_between(self.network, port.datapath, entry.datapath, packets.ipv6)
+        boxes, _ = within(packets.destination, forwardable.ranges(), boxes)
+        for mac, destinations in self._routes(entry.datapath).items():
+            routed, _ = within(packets.destination, destinations, boxes)
+            if routed:
+                reentry = self._enter(packets, entry, routed)
+                reentry.fields[slot.ETH_SRC] = UNKNOWN_MAC
+                reentry.fields[slot.ETH_DST] = mac
+                reentry.doubt = OUTSIDE_ROUTER
+                yield reentry
 
     def _routes(self, switch: str) -> dict[int, Sequence[Range]]:
         if switch not in self._known_routes:
-            self._known_routes[switch] = {
-                mac: some.ranges() for mac, some in routes_toward(self.network, switch, self.watch).items()
-            }
+            routes = routes_toward(self.network, switch, self.watch)
+            self._known_routes[switch] = {mac: destinations.ranges() for mac, destinations in routes.items()}
         return self._known_routes[switch]
 
     def _able_to_send(self, packets: PacketSet) -> dict[Hashable, int]:
-        """Of the packets' senders outside, those that can produce the packets' present IP headers themselves, each with
-        its elements.
-        """
-        found: dict[Hashable, int] = {}
+        """The packets' senders outside that can produce their present IP headers directly, each with its elements."""
+        outsiders: dict[Hashable, int] = {}
         for element in members(spread(packets.boxes, SENDER) & self._outsiders):
             spoofer = self.spoofers[element]
             free = {slot.ETH_SRC, slot.ETH_DST, slot.NW_TTL, slot.NW_FRAG}
-            free |= {slot.NW_SRC, slot.IPV6_SRC} if spoofer.sources == ANY_ADDRESS[self.watch.ipv6] else set()
-            if all(
-                sent == packets.fields[at] or at in free for at, sent in enumerate(self.fields_of(spoofer)[: slot.REG0])
-            ):
-                found[spoofer.outsider] = found.get(spoofer.outsider, 0) | 1 << element
-        return found
+            if spoofer.sources == ANY_ADDRESS[self.watch.ipv6]:
+                free |= {slot.NW_SRC, slot.IPV6_SRC}
+            sent = self.fields_of(spoofer)[: slot.REG0]
+            if all(value == packets.fields[field] or field in free for field, value in enumerate(sent)):
+                outsiders[spoofer.outsider] = outsiders.get(spoofer.outsider, 0) | 1 << element
+        return outsiders
 
     def _not_sent_directly(self, port: LogicalPort, outsiders: dict[Hashable, int], boxes: list[Box]) -> list[Box]:
         """The packets without those that one of `outsiders` also sends straight to this port.
@@ -479,24 +501,33 @@ class Attack:
                 boxes = others + divide(own, IP_DST, direct.destinations)[1]
         return boxes
 
-    def _new(self, returning: list[PacketSet]) -> Iterator[PacketSet]:
+    def _unseen_packets(self, sets: list[PacketSet]) -> Iterator[PacketSet]:
         """The packets that have not yet entered by the same port with the same headers, and with as little doubt.
 
         Another round with a lower TTL finds nothing new, so the packets with the highest TTL go first.
         """
-        sets = returning if self.context.tracing else merged(list(map(_with_symbolic_sources, returning)))
-        for packets in sorted(sets, key=lambda each: (bool(each.doubt), -number_at(each.fields[slot.NW_TTL], 255))):
-            state = *packets.fields[: slot.NW_TTL], *packets.fields[slot.NW_TTL + 1 :]
-            same, sure = (self._returned.setdefault((state, doubt), []) for doubt in (packets.doubt, ""))
-            known = standing_for(packets, same + sure if packets.doubt else sure)
-            if boxes := tidy(subtract(packets.boxes, known)):
-                same += boxes
+        if not self.context.tracing:
+            sets = merged([_with_symbolic_sources(packets) for packets in sets])
+
+        def rank(packets: PacketSet) -> tuple[bool, int]:
+            highest_ttl = number_at(packets.fields[slot.NW_TTL], 255)
+            return bool(packets.doubt), -highest_ttl
+
+        for packets in sorted(sets, key=rank):
+            without_ttl = *packets.fields[: slot.NW_TTL], *packets.fields[slot.NW_TTL + 1 :]
+            with_same_doubt = self._returned.setdefault((without_ttl, packets.doubt), [])
+            seen = with_same_doubt
+            if packets.doubt:
+                seen = with_same_doubt + self._returned.get((without_ttl, ""), [])
+            if boxes := tidy(subtract(packets.boxes, standing_for(packets, seen))):
+                with_same_doubt.extend(boxes)
                 yield packets.copy(boxes)
 
-    def _entering(self, packets: PacketSet, port: LogicalPort, boxes: list[Box]) -> PacketSet:
-        entered = entering(
-            self.network.datapath(port.datapath), self.network.port_number(port.name), self.network.host_of(port), boxes
-        )
+    def _enter(self, packets: PacketSet, port: LogicalPort, boxes: list[Box]) -> PacketSet:
+        """Some of the packets as they enter by a port, with their present headers."""
+        network = self.network
+        switch = network.datapath(port.datapath)
+        entered = entering(switch, network.port_number(port.name), network.host_of(port), boxes)
         entered.fields[: slot.REG0] = packets.fields[: slot.REG0]
         entered.choices = packets.choices
         entered.doubt = packets.doubt
@@ -509,15 +540,16 @@ def routes_toward(network: ReadNetwork, switch: str, watch: Watch) -> dict[int, 
     watched port.
     """
     routes = routes_with_vms(network, switch, watch.ports, watch.next_hops, ipv6=watch.ipv6)
-    return {mac: some for mac in sorted(routes) if (some := routes[mac] & watch.destinations)}
+    return {mac: destinations for mac in sorted(routes) if (destinations := routes[mac] & watch.destinations)}
 
 
 @remembered
 def _listeners(network: ReadNetwork, switch: str, watched: frozenset[str]) -> list[int]:
     """The MAC addresses on a switch through which a frame can reach a watched port."""
     macs = {own.mac for _, own in network.routers(switch)}
-    macs |= {
-        mac_in(port.addresses) for port in network.ports(switch) if port.name in watched and port.kind not in PAIRED
-    }
-    routers = {port.datapath for port, _ in network.routers(switch)}
-    return sorted(macs | {each.outer.mac for router in routers for each in distributed_addresses(network, router)})
+    for port in network.ports(switch):
+        if port.name in watched and port.kind not in PAIRED:
+            macs.add(mac_in(port.addresses))
+    for router in {port.datapath for port, _ in network.routers(switch)}:
+        macs.update(nat.outer.mac for nat in distributed_addresses(network, router))
+    return sorted(macs)

@@ -51,6 +51,9 @@ ADVERT = 136
 REQUEST = 1
 REPLY = 2
 
+Assumptions = tuple[tuple[Bits, str], ...]
+"""Addresses that are assumed to exist behind a port, each with the port's name."""
+
 
 class Resolution:
     """Resolves the next hop of some packets by ARP or neighbor discovery.
@@ -60,29 +63,34 @@ class Resolution:
     """
 
     def __init__(self, context: WalkContext, asker: PacketSet, target: Bits, gateway: int = ANY_HOST) -> None:
-        self._scene = context
+        self._context = context
         self._port = asker.fields[INPORT]
         self._target = target
         self._gateway = gateway
         self.left = asker.boxes
         """The packets whose next hop is unresolved."""
-        self.found: list[tuple[Bits, list[Box], tuple[tuple[Bits, str], ...]]] = []
-        """The resolved packets, as tuples of the next hop's MAC address, the packets, and the assumptions that were
-        needed.
-        """
+        self.found: list[tuple[Bits, list[Box], Assumptions]] = []
+        """Each MAC address of the next hop, with the packets that get it and the assumptions that were needed."""
         self.request = _request(asker, target)
         self.walk = SetWalk(context, [self.request], self._is_answered)
         """The walk through the logical flows of the ARP or ND request, or of the last reply."""
+
+        # The logical flows answer most requests themselves.
         self._take_replies((), is_watched=False)
         if self.left or context.watched:
-            for received, assumed in self._owners(self.walk.delivered):
-                is_watched = context.network.port_number.names[number_at(received.fields[OUTPORT], 0)] in (
-                    context.watched or ()
-                )
-                received.boxes = received.boxes if is_watched and not assumed else intersect(received.boxes, self.left)
-                if received.boxes:
-                    self.walk = SetWalk(context.turned(), [self._reply(received)], self._is_answered)
-                    self._take_replies(assumed, is_watched=is_watched)
+            self._let_machines_reply()
+
+    def _let_machines_reply(self) -> None:
+        """Follow the reply of each machine that has received the request and may have the address."""
+        context = self._context
+        for received, assumed in self._owners(self.walk.delivered):
+            name = context.network.port_number.names[number_at(received.fields[OUTPORT], 0)]
+            is_watched = name in (context.watched or ())
+            if assumed or not is_watched:
+                received.boxes = intersect(received.boxes, self.left)
+            if received.boxes:
+                self.walk = SetWalk(context.turned(), [self._reply(received)], self._is_answered)
+                self._take_replies(assumed, is_watched=is_watched)
 
     def packets(self, waiting: PacketSet) -> Iterator[PacketSet]:
         """The waiting packets whose next hop is resolved, with its MAC address as their destination."""
@@ -100,77 +108,89 @@ class Resolution:
         """
         return packets.fields[OUTPORT] == self._port and _is_reply(packets)
 
-    def _take_replies(self, assumed: tuple[tuple[Bits, str], ...], *, is_watched: bool) -> None:
+    def _take_replies(self, assumed: Assumptions, *, is_watched: bool) -> None:
         """Record the ARP or ND replies that have reached the requesting port.
 
         The first reply wins. With `is_watched`, the reply comes from a port under test for spoofing, and is recorded
         anyway, because it might arrive first.
         """
-        for packets in filter(_is_reply, self.walk.delivered):
-            boxes = equal(packets.fields[OUTPORT], self._port, packets.boxes)[0]
-            if self._gateway > NO_HOST and packets.fields[HOST] not in (ANY_HOST, NO_HOST):
-                boxes = equal(packets.fields[HOST], self._gateway, boxes)[0]
-            boxes = boxes if is_watched else subtract(boxes, (box for _, known, _ in self.found for box in known))
+        for reply in filter(_is_reply, self.walk.delivered):
+            boxes, _ = equal(reply.fields[OUTPORT], self._port, reply.boxes)
+            if self._gateway > NO_HOST and reply.fields[HOST] not in (ANY_HOST, NO_HOST):
+                boxes, _ = equal(reply.fields[HOST], self._gateway, boxes)
+            if not is_watched:
+                boxes = subtract(boxes, (box for _, resolved, _ in self.found for box in resolved))
             if boxes:
-                self.found.append((packets.fields[slot.ARP_THA if packets.ipv6 else slot.ARP_SHA], boxes, assumed))
+                mac = reply.fields[slot.ARP_THA if reply.ipv6 else slot.ARP_SHA]
+                self.found.append((mac, boxes, assumed))
                 self.left = subtract(self.left, boxes)
 
-    def _owners(self, delivered: list[PacketSet]) -> list[tuple[PacketSet, tuple[tuple[Bits, str], ...]]]:
-        """The ports that may reply, in order of preference: the address's owner, the physical network, a VM with
-        `unknown` addresses.
+    def _owners(self, delivered: list[PacketSet]) -> list[tuple[PacketSet, Assumptions]]:
+        """The requests at the ports that may reply.
+
+        In order of preference, these are the address's owner, the physical network, and a VM with `unknown` addresses.
         """
-        candidates: list[tuple[int, PacketSet, tuple[tuple[Bits, str], ...]]] = []
-        receiver = self._scene.receiver
+        context = self._context
         # Collect the packets for which OVN has answered ARP or ND itself. Their next hop is not external, even if that
         # reply is lost.
-        answered = (
-            [] if self._scene.watched else [box for each in filter(_is_reply, self.walk.lost) for box in each.boxes]
-        )
+        answered = []
+        if not context.watched:
+            answered = [box for reply in filter(_is_reply, self.walk.lost) for box in reply.boxes]
+
+        at_owners: list[tuple[PacketSet, Assumptions]] = []
+        at_physical: list[tuple[PacketSet, Assumptions]] = []
+        at_unknown: list[tuple[PacketSet, Assumptions]] = []
         for received in delivered:
-            if not _is_reply(received):
-                for number, boxes in cases(received.fields[OUTPORT], received.boxes):
-                    port = self._scene.network.port_at(number)
-                    assert port is not None
-                    there = received.copy(boxes)
-                    there.fields[OUTPORT] = number
-                    own, others = owned(self._scene, port, there)
-                    candidates.append((0, _at_parent(self._scene, port, there.copy(own)), ()))
-                    # On a provider network, assume that an address without a port is outside, not on a VM with
-                    # `unknown` addresses, even if the physical network is unreachable.
-                    may_be_inside = self._scene.watched or not self._scene.network.localnets(port.datapath)
-                    if port.kind in PHYSICAL or (
-                        "unknown" in port.addresses and (may_be_inside or port.kind not in MACHINES)
-                    ):
-                        # Exclude the addresses of routers, NAT rules and load balancers, because no machine owns them.
-                        inside = (
-                            equal(receiver.ip, self._target, divide(others, receiver.dimension, receiver.virtual)[0])[0]
-                            + answered
-                        )
-                        inside += self._for_nobody(port, others)
-                        others = subtract(others, inside) if inside else others
-                        candidates.append(
-                            (1 if port.kind in PHYSICAL else 2, there.copy(others), ((self._target, port.name),))
-                        )
-        return [(received, assumed) for _, received, assumed in sorted(candidates, key=lambda each: each[0])]
+            if _is_reply(received):
+                continue
+            for number, boxes in cases(received.fields[OUTPORT], received.boxes):
+                port = context.network.port_at(number)
+                assert port is not None
+                request = received.copy(boxes)
+                request.fields[OUTPORT] = number
+                own, others = owned(context, port, request)
+                at_owners.append((_at_parent(context, port, request.copy(own)), ()))
+
+                # On a provider network, assume that an address without a port is outside, not on a VM with `unknown`
+                # addresses, even if the physical network is unreachable.
+                may_be_inside = context.watched or not context.network.localnets(port.datapath)
+                if port.kind in PHYSICAL:
+                    at_physical.append(self._assume_machine(port, request.copy(others), answered))
+                elif "unknown" in port.addresses and (may_be_inside or port.kind not in MACHINES):
+                    at_unknown.append(self._assume_machine(port, request.copy(others), answered))
+        return at_owners + at_physical + at_unknown
+
+    def _assume_machine(
+        self, port: LogicalPort, request: PacketSet, answered: list[Box]
+    ) -> tuple[PacketSet, Assumptions]:
+        """Narrow a request to the addresses that an unknown machine behind a port may have, and assume that machine."""
+        receiver = self._context.receiver
+        # Exclude the addresses of routers, NAT rules and load balancers, because no machine owns them.
+        for_virtual_receivers, _ = divide(request.boxes, receiver.dimension, receiver.virtual)
+        for_virtual_addresses, _ = equal(receiver.ip, self._target, for_virtual_receivers)
+        excluded = for_virtual_addresses + answered + self._for_nobody(port, request.boxes)
+        if excluded:
+            request.boxes = subtract(request.boxes, excluded)
+        assumption = (self._target, port.name)
+        return request, (assumption,)
 
     def _for_nobody(self, port: LogicalPort, boxes: list[Box]) -> list[Box]:
         """The packets at a physical port whose next hop is no machine outside: it is a disabled router, or a complete
         segment lacks it.
         """
-        if port.kind not in PHYSICAL or self._scene.watched:
+        if port.kind not in PHYSICAL or self._context.watched:
             return []
-        network = self._scene.network
+        network = self._context.network
         absent = exactly(disabled_addresses(network, port.datapath)) | absent_from_segment(network, port)
         return within(self._target, absent.ranges(), boxes)[0]
 
     def _reply(self, received: PacketSet) -> PacketSet:
+        """The reply of the machine that has received a request."""
         number = received.fields[OUTPORT]
-        network = self._scene.network
-        port = network.port_at(number)
+        port = self._context.network.port_at(number)
         assert port is not None
-        reply = entering(
-            received.datapath, number, ANY_HOST if port.kind == "localnet" else received.fields[HOST], received.boxes
-        )
+        host = ANY_HOST if port.kind == "localnet" else received.fields[HOST]
+        reply = entering(received.datapath, number, host, received.boxes)
         reply.fields[: slot.REG0] = received.fields[: slot.REG0]
         _turn(reply, mac_in(port.addresses))
         return reply
@@ -178,19 +198,22 @@ class Resolution:
 
 def owned(context: WalkContext, port: LogicalPort, packets: PacketSet) -> Divided:
     """Split packets by whether the VM behind a port owns their destination address, or their ARP or ND target."""
-    wanted = packets.fields[slot.ND_TARGET] or packets.destination
+    target = packets.fields[slot.ND_TARGET] or packets.destination
     receiver = context.receiver
-    there, left = equal(receiver.port, context.network.port_number(port.name), packets.boxes)
-    matching, others = equal(receiver.ip, wanted, there)
-    left = left + others
+    at_receiver, rest = equal(receiver.port, context.network.port_number(port.name), packets.boxes)
+    matching, others = equal(receiver.ip, target, at_receiver)
+    rest = rest + others
     if context.watched and port.name in context.watched:
-        return within(wanted, context.watched[port.name], packets.boxes)
-    guest = context.network.guests.get(port.name)
-    for address in (*addresses_in(port.addresses), *map(address_of, guest.addresses if guest else ())):
+        return within(target, context.watched[port.name], packets.boxes)
+
+    addresses = list(addresses_in(port.addresses))
+    if guest := context.network.guests.get(port.name):
+        addresses += map(address_of, guest.addresses)
+    for address in addresses:
         if address.ipv6 == packets.ipv6:
-            more, left = equal(wanted, address.ip, left)
+            more, rest = equal(target, address.ip, rest)
             matching = matching + more
-    return matching, left
+    return matching, rest
 
 
 def _at_parent(context: WalkContext, port: LogicalPort, received: PacketSet) -> PacketSet:
@@ -213,17 +236,16 @@ def _request(asker: PacketSet, target: Bits) -> PacketSet:
         # If the target is a spoofer's arbitrary address, solicit it by unicast, which routers and VMs also answer. The
         # solicited-node address would need the target's low 24 bits, and these cannot be expressed as a short list of
         # ranges.
-        low = 0 if is_chosen(target) else cut(target, 0, 24), 24
-        fields[slot.ETH_DST] = join((low, (GROUPS, 24)))
+        is_unicast = is_chosen(target)
+        low_bits = 0 if is_unicast else cut(target, 0, 24)
+        fields[slot.ETH_DST] = join(((low_bits, 24), (GROUPS, 24)))
         fields[slot.ETH_TYPE] = ETH_IPV6
         fields[slot.NW_TTL] = 255
         fields[slot.NW_PROTO] = ICMPV6
         fields[slot.TP_SRC] = SOLICIT
         fields[slot.ND_TARGET] = target
-        fields[slot.IPV6_SRC], fields[slot.IPV6_DST] = (
-            asker.source,
-            target if is_chosen(target) else join((low, (SOLICITED_NODE, 104))),
-        )
+        fields[slot.IPV6_SRC] = asker.source
+        fields[slot.IPV6_DST] = target if is_unicast else join(((low_bits, 24), (SOLICITED_NODE, 104)))
     else:
         fields[slot.ETH_DST] = BROADCAST
         fields[slot.ETH_TYPE] = ETH_ARP
@@ -236,19 +258,19 @@ def _request(asker: PacketSet, target: Bits) -> PacketSet:
 def _turn(packets: PacketSet, mac: Bits) -> None:
     """Turn requests into their replies."""
     fields = packets.fields
-    fields[slot.ETH_SRC], fields[slot.ETH_DST] = mac, fields[slot.ETH_SRC]
+    fields[slot.ETH_DST] = fields[slot.ETH_SRC]
+    fields[slot.ETH_SRC] = mac
     if packets.ipv6:
         fields[slot.TP_SRC] = ADVERT
         fields[slot.ARP_SHA] = 0
         fields[slot.ARP_THA] = mac
-        fields[slot.IPV6_SRC], fields[slot.IPV6_DST] = fields[slot.ND_TARGET], fields[slot.IPV6_SRC]
+        fields[slot.IPV6_DST] = fields[slot.IPV6_SRC]
+        fields[slot.IPV6_SRC] = fields[slot.ND_TARGET]
     else:
-        fields[slot.NW_PROTO], fields[slot.NW_SRC], fields[slot.NW_DST] = (
-            REPLY,
-            fields[slot.NW_DST],
-            fields[slot.NW_SRC],
-        )
-        fields[slot.ARP_SHA], fields[slot.ARP_THA] = mac, fields[slot.ARP_SHA]
+        fields[slot.NW_PROTO] = REPLY
+        fields[slot.NW_SRC], fields[slot.NW_DST] = fields[slot.NW_DST], fields[slot.NW_SRC]
+        fields[slot.ARP_THA] = fields[slot.ARP_SHA]
+        fields[slot.ARP_SHA] = mac
 
 
 def _is_reply(packets: PacketSet) -> bool:
@@ -275,22 +297,28 @@ def get_mac(walk: SetWalk, packets: PacketSet, action: neighbors.GetMac) -> Sequ
     """`get_arp(PORT, IP);` uses a MAC binding, or else resolves the address."""
     network = walk.network
     ipv6 = action.address.bits != 32
-    number, target = (read(packets.fields, subfield_of(ref)) for ref in (action.port, action.address))
-    port = network.port_at(number)
+    port = network.port_at(read(packets.fields, subfield_of(action.port)))
+    target = read(packets.fields, subfield_of(action.address))
     packets.fields[slot.ETH_DST] = 0
     if port is None:
         return None
+
     parts = []
-    known = {ip: mac for (ip, family), mac in network.mac_bindings(port.name).items() if family == ipv6}
-    bound, left = looked_up(target, known, packets.boxes)
+    bindings = {ip: mac for (ip, family), mac in network.mac_bindings(port.name).items() if family == ipv6}
+    bound, unbound = looked_up(target, bindings, packets.boxes)
     for ip, boxes in bound:
-        parts.append(packets.copy(boxes))
-        parts[-1].fields[slot.ETH_DST] = symbolic(known[ip], walk.context.receiver.mac, boxes)
-    resolutions, left = (
-        resolve_by_router(walk.context, packets.copy(left), port, target, ipv6=ipv6) if left else ([], [])
-    )
-    parts += (ready for resolution in resolutions for ready in resolution.packets(packets))
-    return [*parts, packets.copy(tidy(left))] if left else parts
+        part = packets.copy(boxes)
+        part.fields[slot.ETH_DST] = symbolic(bindings[ip], walk.context.receiver.mac, boxes)
+        parts.append(part)
+    if not unbound:
+        return parts
+
+    resolutions, unresolved = resolve_by_router(walk.context, packets.copy(unbound), port, target, ipv6=ipv6)
+    for resolution in resolutions:
+        parts += resolution.packets(packets)
+    if unresolved:
+        parts.append(packets.copy(tidy(unresolved)))
+    return parts
 
 
 def resolve_by_router(
@@ -302,24 +330,31 @@ def resolve_by_router(
     """
     network = context.network
     peer = network.peer(port)
-    own = next((each for each in addresses_in(port.addresses) if each.ipv6 == ipv6), None)
-    if peer is None or own is None:
+    source = next((address for address in addresses_in(port.addresses) if address.ipv6 == ipv6), None)
+    if peer is None or source is None:
         return [], packets.boxes
+
     # A distributed gateway port sends its ARP and ND requests from its gateway chassis.
-    gateway = network.host_of(network.port(PortOptions.chassis_redirect_port(port.options)) or port)
-    found = [Resolution(context, _asker(context, packets, peer, own, gateway), target, gateway)]
-    left = found[0].left
+    redirect_port = network.port(PortOptions.chassis_redirect_port(port.options))
+    gateway = network.host_of(redirect_port or port)
+    resolution = Resolution(context, _asker(context, packets, peer, source, gateway), target, gateway)
+    resolutions = [resolution]
+    unresolved = resolution.left
+    if not unresolved or gateway <= NO_HOST:
+        return resolutions, unresolved
+
     # For a VM with a distributed floating IP, the router sends the request from the VM's chassis, with that IP as its
     # source.
-    if left and gateway > NO_HOST:
-        for inner, floating, *_ in distributed_addresses(network, port.datapath):
-            boxes, others = equal(packets.source, inner.ip, left) if inner.ipv6 == packets.ipv6 == ipv6 else ([], left)
-            if boxes:
-                found.append(
-                    Resolution(context, _asker(context, packets.copy(boxes), peer, floating, ANY_HOST), target)
-                )
-                left = others + found[-1].left
-    return found, left
+    for inner, floating, *_ in distributed_addresses(network, port.datapath):
+        if inner.ipv6 != ipv6 or packets.ipv6 != ipv6:
+            continue
+        from_vm, others = equal(packets.source, inner.ip, unresolved)
+        if from_vm:
+            asker = _asker(context, packets.copy(from_vm), peer, floating, ANY_HOST)
+            resolution = Resolution(context, asker, target)
+            resolutions.append(resolution)
+            unresolved = others + resolution.left
+    return resolutions, unresolved
 
 
 def _asker(context: WalkContext, waiting: PacketSet, side: LogicalPort, source: PortAddress, host: int) -> PacketSet:
@@ -327,16 +362,16 @@ def _asker(context: WalkContext, waiting: PacketSet, side: LogicalPort, source: 
 
     If `host` is `ANY_HOST`, the request is sent on the host of the waiting packets.
     """
-    network = context.network
-    asker = entering(
-        network.datapath(side.datapath), network.port_number(side.name), host or waiting.fields[HOST], waiting.boxes
-    )
-    asker.fields[slot.ETH_SRC], asker.fields[slot.ETH_TYPE], asker.hops = (
-        source.mac,
-        ETH_IPV6 if source.ipv6 else 0,
-        waiting.hops + 1,
-    )
-    asker.fields[slot.IPV6_SRC if source.ipv6 else slot.NW_SRC] = source.ip
+    switch = context.network.datapath(side.datapath)
+    inport = context.network.port_number(side.name)
+    asker = entering(switch, inport, host or waiting.fields[HOST], waiting.boxes)
+    asker.hops = waiting.hops + 1
+    asker.fields[slot.ETH_SRC] = source.mac
+    if source.ipv6:
+        asker.fields[slot.ETH_TYPE] = ETH_IPV6
+        asker.fields[slot.IPV6_SRC] = source.ip
+    else:
+        asker.fields[slot.NW_SRC] = source.ip
     return asker
 
 
@@ -349,9 +384,15 @@ def get_fdb(walk: SetWalk, packets: PacketSet, action: neighbors.GetFdb) -> Sequ
     # flooded.
     for port in contested_learners(walk.network, packets.datapath.uuid):
         learned = {mac: number for mac, number in learned.items() if number != walk.network.port_number(port.name)}
+
     parts = []
-    known, others = looked_up(read(packets.fields, subfield_of(action.mac)), learned, packets.boxes)
-    for mac, boxes in [*known, (-1, tidy(others))] if others else known:
-        parts.append(packets.copy(boxes))
-        write(parts[-1].fields, target, learned.get(mac, 0))
+    hits, misses = looked_up(read(packets.fields, subfield_of(action.mac)), learned, packets.boxes)
+    for mac, boxes in hits:
+        part = packets.copy(boxes)
+        write(part.fields, target, learned[mac])
+        parts.append(part)
+    if misses:
+        part = packets.copy(tidy(misses))
+        write(part.fields, target, 0)
+        parts.append(part)
     return parts

@@ -44,8 +44,11 @@ from pyovn.schemas.sb_settings import PortOptions
 def to_table(walk: SetWalk, packets: PacketSet, action: flow.Next) -> None:
     """`next;`, in this or the other pipeline."""
     further = packets.onward()
-    further.pipeline, further.table = action.pipeline, action.table
-    further.hops += (action.pipeline, action.table) <= (packets.pipeline, packets.table)
+    further.pipeline = action.pipeline
+    further.table = action.table
+    if (action.pipeline, action.table) <= (packets.pipeline, packets.table):
+        # Count a jump backward as a hop, so that loops end.
+        further.hops += 1
     walk.send(further)
 
 
@@ -58,7 +61,10 @@ def clone(walk: SetWalk, packets: PacketSet, action: flow.Clone) -> None:
 @effect(flow.Output)
 def output(walk: SetWalk, packets: PacketSet, action: flow.Output) -> None:
     """`output;`: send the packet to its `outport`."""
-    (_to_outport if packets.pipeline is Pipeline.INGRESS else _leave)(walk, packets.onward())
+    if packets.pipeline is Pipeline.INGRESS:
+        _to_outport(walk, packets.onward())
+    else:
+        _leave(walk, packets.onward())
 
 
 @effect(flow.Mirror)
@@ -105,53 +111,56 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
     context = walk.context
     outport = packets.fields[OUTPORT]
     if not isinstance(outport, int):
-        _to_port(
-            walk, packets, outport, context.receiver.host if outport == context.receiver.port else context.sender.host
-        )
+        # A symbolic port is that of each packet's own receiver or sender.
+        party = context.receiver if outport == context.receiver.port else context.sender
+        _to_port(walk, packets, outport, party.host)
         return
     port = network.port_at(outport)
-    if port is not None and port.datapath == packets.datapath.uuid:
-        name = _egress_port(port)
-        if port.kind == "localnet" and walk.follows_physical_networks:
-            # Unlike a flooded packet, this one has no copy on the segment that its host uses.
-            _lose(walk, packets, on_other_segment(network, packets, outport, ANY_HOST))
-        # A packet from a physical network needs no bridging, because it reaches the gateway chassis too.
-        if (
-            name != port.name
-            and PortOptions.redirect_type(port.options) == "bridged"
-            and packets.fields[HOST] != ANY_HOST
-        ):
-            _bridge(walk, packets, network.port(name), network.host_of(port))
-        if (
-            context.watched
-            and name in context.watched
-            and network.host_of(port) == NO_HOST
-            and packets.fields[HOST] != ANY_HOST
-        ):
+    if port is None or port.datapath != packets.datapath.uuid:
+        _flood(walk, packets, network.port_number.names[outport])
+        return
+
+    if port.kind == "localnet" and walk.follows_physical_networks:
+        # Unlike a flooded packet, this one has no copy on the segment that its host uses.
+        _lose(walk, packets, on_other_segment(network, packets, outport, ANY_HOST))
+
+    name = _egress_port(port)
+    host = network.host_of(port)
+    is_redirected = name != port.name
+    # A packet from a physical network needs neither detour, because it reaches every host.
+    if packets.fields[HOST] != ANY_HOST:
+        if is_redirected and PortOptions.redirect_type(port.options) == "bridged":
+            _bridge(walk, packets, network.port(name), host)
+        if context.watched and name in context.watched and host == NO_HOST:
             # An unbound port may later be bound to any host, so also follow its packets through the physical network.
             for localnet in network.localnets(packets.datapath.uuid):
                 _to_egress(walk, packets.copy(), network.port_number(localnet.name), ANY_HOST)
-        _to_port(walk, packets, network.port_number(name), network.host_of(port), is_redirected=name != port.name)
-        return
+    _to_port(walk, packets, network.port_number(name), host, is_redirected=is_redirected)
+
+
+def _flood(walk: SetWalk, packets: PacketSet, group: str) -> None:
+    """Send copies of the packets to the ports of a multicast group. The originals end here."""
+    network = walk.network
+    context = walk.context
+    watched = context.watched or ()
     walk.lost.append(packets)
-    for port in network.multicast_group(packets.datapath.uuid, network.port_number.names[outport]):
-        # Deliver a flooded packet to a VM only if the VM owns the destination address, because it would ignore the
-        # others.
-        real = network.home(port)
-        is_known = (
-            real.kind in MACHINES and "unknown" not in real.addresses and real.name not in (context.watched or ())
-        )
-        boxes = owned(context, real, packets)[0] if is_known else packets.boxes
-        if boxes:
-            member = symbolic(network.port_number(_egress_port(port)), context.receiver.port, boxes)
-            further = packets.copy(boxes)
-            host = network.host_of(port) if isinstance(member, int) else context.receiver.host
-            # Send no tunnel copies to other hosts: the localnet port is in the multicast group too, and delivers the
-            # packet there.
-            further.boxes = subtract(
-                boxes, (box for _, some in by_localnet(network, further, member, host) for box in some)
-            )
-            _to_egress(walk, further, member, host)
+    for port in network.multicast_group(packets.datapath.uuid, group):
+        boxes = packets.boxes
+        home = network.home(port)
+        if home.kind in MACHINES and "unknown" not in home.addresses and home.name not in watched:
+            # Deliver only the packets for the VM's own addresses, because it would ignore the others.
+            boxes, _ = owned(context, home, packets)
+        if not boxes:
+            continue
+
+        member = symbolic(network.port_number(_egress_port(port)), context.receiver.port, boxes)
+        further = packets.copy(boxes)
+        host = network.host_of(port) if isinstance(member, int) else context.receiver.host
+        # Send no tunnel copies to other hosts: the localnet port is in the multicast group too, and delivers the packet
+        # there.
+        over_physical = (box for _, part in by_localnet(network, further, member, host) for box in part)
+        further.boxes = subtract(boxes, over_physical)
+        _to_egress(walk, further, member, host)
 
 
 def _egress_port(port: LogicalPort) -> str:
@@ -173,24 +182,33 @@ def _to_port(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is
 
 
 def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host: int) -> None:
-    """For `redirect-type=bridged`: move packets from other hosts to the gateway chassis over the physical network,
-    where they are routed again.
+    """Move packets from other hosts to the gateway chassis over the physical network (`redirect-type=bridged`).
+
+    They are removed from the set, and routed again on that chassis.
     """
     network = walk.network
     side = network.peer(gateway) if gateway else None
     if side is None:
         return
-    for localnet in segments_of(network, side.datapath, host)[:1]:
-        packets.boxes, far = same_host(packets.fields[HOST], host, packets.boxes)
-        for near, boxes in cases(packets.fields[HOST], far):
-            further = _cleared(packets.copy(boxes))
-            further.fields[HOST] = host
-            usable = segments_of(network, side.datapath, near)
-            leaving = localnet if localnet in usable else usable[0]
-            if not walk.context.on_hosts or (is_mapped(network, near, leaving) and is_mapped(network, host, localnet)):
-                if leaving != localnet:
-                    _note_departure(walk, further, near, leaving)
-                _enter(walk, further, localnet)
+    gateway_segments = segments_of(network, side.datapath, host)
+    if not gateway_segments:
+        return
+
+    entry_port = gateway_segments[0]
+    packets.boxes, on_other_hosts = same_host(packets.fields[HOST], host, packets.boxes)
+    for source_host, boxes in cases(packets.fields[HOST], on_other_hosts):
+        segments = segments_of(network, side.datapath, source_host)
+        exit_port = entry_port if entry_port in segments else segments[0]
+        if walk.context.on_hosts:
+            has_mappings = is_mapped(network, source_host, exit_port) and is_mapped(network, host, entry_port)
+            if not has_mappings:
+                continue
+
+        further = _clear_metadata(packets.copy(boxes))
+        further.fields[HOST] = host
+        if exit_port != entry_port:
+            _note_departure(walk, further, source_host, exit_port)
+        _enter(walk, further, entry_port)
 
 
 def _note_departure(walk: SetWalk, packets: PacketSet, host: int, localnet: LogicalPort) -> None:
@@ -198,79 +216,90 @@ def _note_departure(walk: SetWalk, packets: PacketSet, host: int, localnet: Logi
     examined.
     """
     fields = packets.copy().fields
-    fields[HOST], fields[OUTPORT] = host, walk.network.port_number(localnet.name)
+    fields[HOST] = host
+    fields[OUTPORT] = walk.network.port_number(localnet.name)
     walk.forwarded.append(Step(walk.network.datapath(localnet.datapath), fields, packets.boxes, actions="output;"))
 
 
 def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is_redirected: bool = False) -> None:
-    """Start the egress pipeline of a port, on the chassis where the port is."""
+    """Start the egress pipeline of a port, on the chassis where the port is.
+
+    The packets that cannot get there are removed first. The rest go on in up to three sets: those that stay on their
+    host keep their flags and conntrack state, a tunnel clears that state, and VXLAN also loses the input port.
+    """
+    network = walk.network
     fields = packets.fields
-    near = packets.fields[HOST]
-    if walk.follows_physical_networks and (unused := on_other_segment(walk.network, packets, outport, host)):
+    source_host = fields[HOST]
+    if walk.follows_physical_networks and (unused := on_other_segment(network, packets, outport, host)):
         # These packets are not lost, because their copy on the host's own segment stands for them.
         packets.boxes = subtract(packets.boxes, unused)
     if not packets.boxes:
         return
-    if not cut(fields[FLAGS], 0, 1) and not is_redirected:
-        # Without flags.loopback, no packet leaves by the port that it came from.
-        _lose(walk, packets, equal(fields[INPORT], outport, packets.boxes)[0])
+
+    has_loopback_flag = cut(fields[FLAGS], 0, 1)
+    if not has_loopback_flag and not is_redirected:
+        to_own_inport, _ = equal(fields[INPORT], outport, packets.boxes)
+        _lose(walk, packets, to_own_inport)
     if walk.context.on_hosts and host != ANY_HOST:
-        pairs = host_pairs(packets, host)
-        datapath = packets.datapath.uuid
-        absent = walk.context.absent
-        cut_off = (
-            some
-            for one, other, some in pairs
-            if {one, other} & absent or not is_linked(walk.network, datapath, one, other)
-        )
-        _lose(walk, packets, [box for some in cut_off for box in some])
-    by_vxlan = [] if host == ANY_HOST else loses_inport(walk.network, packets, host)
-    if (
-        by_vxlan
-        and walk.context.on_hosts
-        and (lost := misdirected(walk.network, packets, fields[OUTPORT] if is_redirected else outport, by_vxlan))
-    ):
-        by_vxlan = subtract(by_vxlan, lost)
-        _lose(walk, packets, lost)
+        _lose(walk, packets, _without_link(walk, packets, host))
+    by_vxlan = [] if host == ANY_HOST else loses_inport(network, packets, host)
+    if by_vxlan and walk.context.on_hosts:
+        tunnel_outport = fields[OUTPORT] if is_redirected else outport
+        if lost := misdirected(network, packets, tunnel_outport, by_vxlan):
+            by_vxlan = subtract(by_vxlan, lost)
+            _lose(walk, packets, lost)
+
     fields[OUTPORT] = outport
-    fields[HOST] = near if host == ANY_HOST else host
+    fields[HOST] = source_host if host == ANY_HOST else host
     fields[slot.REG0 : slot.REG0 + 10] = [0] * 10
     packets.pipeline = Pipeline.EGRESS
     packets.table = 0
-    if (port := walk.network.port_at(outport)) and port.kind == JOINED:
-        _to_other_zone(walk, packets, walk.network.home(port), by_vxlan)
+    if (port := network.port_at(outport)) and port.kind == JOINED:
+        _to_other_zone(walk, packets, network.home(port), by_vxlan)
         return
+
     if by_vxlan:
-        further = on_wire(_cleared(packets.copy(tidy(by_vxlan))))
+        further = on_wire(_clear_metadata(packets.copy(tidy(by_vxlan))))
         packets.boxes = subtract(packets.boxes, by_vxlan)
         further.fields[INPORT] = 0
         walk.send(further)
-    if near != ANY_HOST and (fields[FLAGS] or fields[slot.CT_STATE] or fields[slot.NW_FRAG] == AS_TRACKED):
-        # Clear the flags and conntrack state of packets that go to another host: a tunnel carries only the packet and
-        # its logical ports.
-        packets.boxes, far = same_host(near, fields[HOST], packets.boxes)
-        if far:
-            walk.send(on_wire(_cleared(packets.copy(far))))
+    if source_host != ANY_HOST and (fields[FLAGS] or fields[slot.CT_STATE] or fields[slot.NW_FRAG] == AS_TRACKED):
+        packets.boxes, by_tunnel = same_host(source_host, fields[HOST], packets.boxes)
+        if by_tunnel:
+            walk.send(on_wire(_clear_metadata(packets.copy(by_tunnel))))
     if packets.boxes:
         walk.send(packets)
+
+
+def _without_link(walk: SetWalk, packets: PacketSet, host: Bits) -> list[Box]:
+    """The packets that cannot get from their host to `host`, because either is absent or nothing links the two."""
+    absent = walk.context.absent
+    datapath = packets.datapath.uuid
+    lost: list[Box] = []
+    for one, other, boxes in host_pairs(packets, host):
+        if one in absent or other in absent or not is_linked(walk.network, datapath, one, other):
+            lost += boxes
+    return lost
 
 
 def _to_other_zone(walk: SetWalk, packets: PacketSet, home: LogicalPort, by_vxlan: list[Box]) -> None:
     """Start the egress pipeline of a port in its own zone. There, the input port is a remote one."""
     network = walk.network
-    known = _remote_numbers(network, home.datapath)
-    parts = [
-        (known.get(number, 0), boxes)
-        for number, boxes in cases(packets.fields[INPORT], subtract(packets.boxes, by_vxlan))
-    ]
-    for inport, boxes in (*parts, (0, by_vxlan)):
-        if boxes:
-            further = on_wire(_cleared(packets.copy(tidy(boxes))))
-            further.datapath = network.datapath(home.datapath)
-            further.hops = packets.hops + 1
-            further.fields[INPORT], further.fields[OUTPORT] = inport, network.port_number(home.name)
-            further.fields[HOST] = network.host_of(home) or further.fields[HOST]
-            walk.send(further)
+    remote_numbers = _remote_numbers(network, home.datapath)
+    with_inport = subtract(packets.boxes, by_vxlan)
+    parts = [(remote_numbers.get(number, 0), boxes) for number, boxes in cases(packets.fields[INPORT], with_inport)]
+    parts.append((0, by_vxlan))
+
+    for inport, boxes in parts:
+        if not boxes:
+            continue
+        further = on_wire(_clear_metadata(packets.copy(tidy(boxes))))
+        further.datapath = network.datapath(home.datapath)
+        further.hops = packets.hops + 1
+        further.fields[INPORT] = inport
+        further.fields[OUTPORT] = network.port_number(home.name)
+        further.fields[HOST] = network.host_of(home) or further.fields[HOST]
+        walk.send(further)
 
 
 @remembered
@@ -291,7 +320,7 @@ def _lose(walk: SetWalk, packets: PacketSet, boxes: list[Box]) -> None:
         packets.boxes = subtract(packets.boxes, walk.lost[-1].boxes)
 
 
-def _cleared(packets: PacketSet) -> PacketSet:
+def _clear_metadata(packets: PacketSet) -> PacketSet:
     """Clear the packets' registers, flags and conntrack state."""
     packets.fields[slot.REG0 : INPORT] = [0] * (INPORT - slot.REG0)
     for at in CT_SLOTS:
@@ -308,23 +337,29 @@ def on_wire(packets: PacketSet) -> PacketSet:
 def _leave(walk: SetWalk, packets: PacketSet) -> None:
     """Output packets from the egress pipeline: out of the logical network, or into the port's peer datapath."""
     network = walk.network
-    outport = _cleared(packets).fields[OUTPORT]
+    _clear_metadata(packets)
+    outport = packets.fields[OUTPORT]
     port = network.port_at(outport)
     if port is not None and port.kind == "localnet":
         _to_physical(walk, packets, port)
     elif port is not None and port.kind == "remote" and cut(packets.fields[slot.ETH_DST], MULTICAST_BIT, 1) != 1:
         network.remote_exits.add(port.name)
-    if not isinstance(outport, int) or (port is not None and (port.kind not in PAIRED or walk.exits(packets))):
+
+    is_symbolic = not isinstance(outport, int)
+    if is_symbolic or (port is not None and (port.kind not in PAIRED or walk.exits(packets))):
         if packets.boxes:
             walk.delivered.append(packets)
-    elif port is None or (peer := network.peer(port)) is None:
+        return
+
+    peer = network.peer(port) if port else None
+    if peer is None:
         walk.lost.append(packets)
-    else:
-        for each in _placed(walk, packets, peer):
-            _enter(walk, each, peer)
+        return
+    for part in _move_to_gateway(walk, packets, peer):
+        _enter(walk, part, peer)
 
 
-def _placed(walk: SetWalk, packets: PacketSet, peer: LogicalPort) -> list[PacketSet]:
+def _move_to_gateway(walk: SetWalk, packets: PacketSet, peer: LogicalPort) -> list[PacketSet]:
     """The packets that go to a router port, with some moved to its gateway chassis.
 
     Other availability zones send their packets to that host. Packets from unbound ports are moved too if the switch has
@@ -355,30 +390,33 @@ def _to_physical(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:
     Packets that enter OVN again are removed from the set.
     """
     network = walk.network
-    if isinstance(target := packets.fields[slot.ND_TARGET] or packets.destination, int):
+    target = packets.fields[slot.ND_TARGET] or packets.destination
+    if isinstance(target, int):
         network.physical_exits.add(text_of(target, ipv6=packets.ipv6))
     if walk.context.on_hosts:
         hosts = cases(packets.fields[HOST], packets.boxes)
-        _lose(walk, packets, [box for host, some in hosts if not is_mapped(network, host, port) for box in some])
-    if walk.follows_physical_networks and packets.boxes:
-        inside, outside = distribute(walk.context, packets, port)
-        routed = list(forwarded(walk.context, packets.copy(outside), port)) if outside else []
-        for localnet, further, is_for_ovn in (
-            *(Forwarded(localnet, packets.copy(boxes), True) for localnet, boxes in inside),
-            *routed,
-        ):
-            further.fields[HOST] = ANY_HOST
-            if is_for_ovn:
-                _enter(walk, on_wire(further), localnet)
-            else:
-                further.datapath, further.fields[OUTPORT] = (
-                    network.datapath(localnet.datapath),
-                    network.port_number(localnet.name),
-                )
-                walk.delivered.append(further)
-        if not inside:
-            _lose(walk, packets, subtract(packets.boxes, outside))
-        packets.boxes = subtract(outside, (box for each in routed for box in each.packets.boxes)) if routed else outside
+        unmapped = [box for host, boxes in hosts if not is_mapped(network, host, port) for box in boxes]
+        _lose(walk, packets, unmapped)
+    if not walk.follows_physical_networks or not packets.boxes:
+        return
+
+    inside, outside = distribute(walk.context, packets, port)
+    routed = list(forwarded(walk.context, packets.copy(outside), port)) if outside else []
+    switched = [Forwarded(localnet, packets.copy(boxes), is_for_ovn=True) for localnet, boxes in inside]
+    for localnet, further, is_for_ovn in switched + routed:
+        further.fields[HOST] = ANY_HOST
+        if is_for_ovn:
+            _enter(walk, on_wire(further), localnet)
+        else:
+            further.datapath = network.datapath(localnet.datapath)
+            further.fields[OUTPORT] = network.port_number(localnet.name)
+            walk.delivered.append(further)
+
+    if not inside:
+        _lose(walk, packets, subtract(packets.boxes, outside))
+    if routed:
+        outside = subtract(outside, (box for part in routed for box in part.packets.boxes))
+    packets.boxes = outside
 
 
 def _enter(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:

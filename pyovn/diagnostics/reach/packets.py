@@ -60,12 +60,10 @@ class PacketSet:
     def copy(self, boxes: list[Box] | None = None) -> PacketSet:
         """A copy of all or some of the packets, with its own fields."""
         duplicate = PacketSet(self.datapath, self.fields.copy(), self.boxes if boxes is None else boxes)
-        duplicate.pipeline, duplicate.table, duplicate.hops, duplicate.connections = (
-            self.pipeline,
-            self.table,
-            self.hops,
-            self.connections,
-        )
+        duplicate.pipeline = self.pipeline
+        duplicate.table = self.table
+        duplicate.hops = self.hops
+        duplicate.connections = self.connections
         duplicate.stack = self.stack
         duplicate.choices = self.choices
         duplicate.assumed = self.assumed
