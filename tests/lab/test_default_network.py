@@ -56,3 +56,9 @@ def test_network_is_freed_when_it_is_no_longer_used():
     network = weakref.ref(load(SMALL).world)
     gc.collect()
     assert network() is None
+
+
+@pytest.mark.parametrize("question", ["vm1 vm2", "vm2 vm1"])
+def test_probe_at_the_prompt_starts_on_the_host_of_its_sender(prompt, question):
+    outcome = prompt.run(f"why --probe {question}")
+    assert outcome.status == 0 and "probe:" in outcome.out, outcome

@@ -170,10 +170,13 @@ def history_lines(history: History, *, everything: bool) -> Iterator[str]:
     for number, cause in enumerate(history.causes):
         parts += ("also" if number else "cause", (_title(cause, everything=everything),)), ("rows", some(cause.changes))
     since = f" since {time_of(history.begins_ms)}" if history.begins_ms else ""
-    log = (
-        f"{history.file} has {counted(history.transactions, 'transaction')}{since}; "
-        f"tested {counted(history.tested, 'state')}"
-    )
+    if history.transactions:
+        log = (
+            f"{history.file} has {counted(history.transactions, 'transaction')}{since}; "
+            f"tested {counted(history.tested, 'state')}"
+        )
+    else:
+        log = f"{history.file} has no history: a backup or a compacted file holds only one state"
     parts += [
         ("before", (history.before,)),
         ("after", (history.after,)),

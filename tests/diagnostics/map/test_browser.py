@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import threading
 from contextlib import closing, contextmanager
 from functools import partial
@@ -84,6 +85,13 @@ def served():
 def page(tmp_path_factory):
     with closing(Page(tmp_path_factory.mktemp("browser"))) as made:
         yield made
+
+
+def test_page_that_has_no_state_yet_does_not_suggest_that_there_are_no_problems(page):
+    page.open((Path(inspect.getfile(Site)).with_name("page.html")).as_uri())
+    page.wait("document.querySelector('#problems h2')")
+    assert texts(page, "#problems h2") == ["Problems: not known yet"]
+    page.open("about:blank")
 
 
 def test_large_network_can_be_navigated_group_by_group(page):

@@ -361,6 +361,13 @@ def test_undo_that_conflicts_or_closes_other_traffic_is_not_offered(db):
     )
 
 
+def test_file_without_transactions_is_said_to_have_no_history(db):
+    db.run(NO_ROUTER)
+    db.file.compact("compacted")
+    _, output = db.why("--history vm1 vm2")
+    assert f"{db.path} has no history" in output and "0 transactions" not in output
+
+
 def test_backup_is_compared_if_the_log_was_compacted(db):
     backup = db.backup()
     dice = random.Random(0)
