@@ -127,6 +127,13 @@ class Rebind(Need, frozen=True):
     host: str
 
 
+class Rewrite(Need, frozen=True):
+    """Let a cloud write a row again, because the row contradicts the cloud's own data."""
+
+    method: str
+    """The action that makes the cloud do so."""
+
+
 class Details(NamedTuple):
     """All that a fix has besides its words."""
 

@@ -51,8 +51,14 @@ def set_on_host(net, host, setting):
 def test_each_fault_of_the_openstack_guide_is_found_and_repaired(reader):
     net = reader.net
     options = net.nbctl("get", "Logical_Switch_Port", DB1, "dhcpv4_options").strip()
+    of_subnet = net.nbctl("--bare", "--columns=_uuid", "find", "DHCP_Options", "cidr=10.0.2.0/24").split()
+    settings = {row: net.nbctl("get", "DHCP_Options", row, "options").strip() for row in of_subnet}
+    for row in of_subnet:
+        net.nbctl("clear", "DHCP_Options", row, "options")
     net.nbctl("--wait=hv", "clear", "Logical_Switch_Port", DB1, "dhcpv4_options")
     play(reader, OPENSTACK, "An instance gets no address")
+    for row in of_subnet:
+        net.nbctl("set", "DHCP_Options", row, f"options={settings[row]}")
     net.nbctl("--wait=hv", "lsp-set-dhcpv4-options", DB1, options)
     net.must(H3, "pyovn why --probe db1 dhcp")
 

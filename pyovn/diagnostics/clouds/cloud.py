@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from enum import IntEnum
 from typing import ClassVar, TypeAlias
 
-from pyovn.catalogue.fix import Fix, joined, notes_of, with_blanks
+from pyovn.catalogue.fix import Fix, Rewrite, joined, notes_of, with_blanks
 from pyovn.core.value import Value
 from pyovn.diagnostics.clouds import needs
 from pyovn.diagnostics.clouds.changes import TERMS, in_terms
@@ -127,14 +127,16 @@ class Cloud:
         return ""
 
     def reaction(self) -> str:
-        """The end of a sentence about the cloud that tells why a change must be made there."""
-        return "would revert a change in OVN"
+        """The reason why a change must be made in the cloud."""
+        return "a change made only in OVN would not last"
 
     def advice(self, direct: Sequence[Fix], subject: str = "") -> str:
         """The advice for a cause that has no `Proposal`. `direct` would correct it in the northbound database."""
+        if direct and isinstance(need := direct[0].details.need, Rewrite):
+            return f"let {self.title} rewrite the row: {need.method}"
         terms = TERMS | self.terms
         changes = [phrase for each in direct for phrase in in_terms(each.change or (), terms)]
-        advice = f"correct {subject or 'this'} in {self.title}, which {self.reaction()}"
+        advice = f"correct {subject or 'this'} in {self.title} ({self.reaction()})"
         return f"{advice}: {', and '.join(changes)}" if changes else advice
 
     def fix(self, network: ReadNetwork, need: Need, direct: Fix) -> Proposal:
@@ -186,6 +188,14 @@ def ids_of(network: ReadNetwork, table: type[Table], *, uuid: str = "", name: st
     condition = ["_uuid", "==", ["uuid", uuid]] if uuid else ["name", "==", name]
     (rows,) = network.northbound.fetch(table, [condition], ("_uuid", "external_ids"))
     return elements(rows[0], "external_ids")[0] if rows else {}
+
+
+def port_with_ids(network: ReadNetwork, name: str) -> nb.LogicalSwitchPort | None:
+    """The addresses, port security and `external_ids` of a switch port."""
+    rows = network.northbound.where(
+        nb.LogicalSwitchPort, "name", name, columns="name addresses port_security external_ids"
+    )
+    return rows[0] if rows else None
 
 
 def port_groups(network: ReadNetwork, port: LogicalPort | None) -> list[nb.PortGroup]:

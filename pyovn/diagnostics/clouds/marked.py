@@ -26,7 +26,7 @@ class Marked(Cloud):
         return other is not None and other.title == self.title
 
     def reaction(self) -> str:
-        return "may revert or overlook a change in OVN"
+        return "a change made only in OVN may be reverted or overlooked"
 
 
 def marked_by(ids: Ids) -> Marked | None:

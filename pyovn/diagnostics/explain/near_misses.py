@@ -88,7 +88,7 @@ def _of_policies(question: Question, leg: Leg, step: TraceStep) -> Iterator[Near
     router = question.northbound.row(nb.LogicalRouter, step.datapath.northbound)
     for row in question.northbound.among(nb.LogicalRouterPolicy, "_uuid", router.policies if router else []):
         parts = conjuncts(row.match) if row.action in ("allow", "reroute") else []
-        failing = [part for part in parts if not _holds(question, leg, step, part)]
+        failing = [part for part in parts if not holds(question, leg, step, part)]
         title = f"routing policy {row.priority}"
         if parts and not failing:
             yield NearMiss(Miss.PRIORITY, f"{title} would allow it, but has a lower priority")
@@ -136,7 +136,7 @@ def _misses(question: Question, leg: Leg, step: TraceStep) -> Iterator[NearMiss]
         if acl.row.action not in actions:
             continue
         parts = conjuncts(acl.row.match)
-        failing = [part for part in parts if not _holds(question, leg, step, part)]
+        failing = [part for part in parts if not holds(question, leg, step, part)]
         if len(failing) > 1:
             # A condition on an address implies its family.
             implied = {field.partition(".")[0] for part in failing for field in match_uses(part).fields if "." in field}
@@ -184,7 +184,7 @@ def _of_other_groups(question: Question, leg: Leg, step: TraceStep) -> Iterator[
     for group in groups[:MAX_GROUPS]:
         for row in question.northbound.among(nb.ACL, "_uuid", group.acls):
             if row.action in ALLOWING and (row.direction == "from-lport") == step.is_ingress:
-                failing = [part for part in conjuncts(row.match) if not _holds(question, leg, step, part)]
+                failing = [part for part in conjuncts(row.match) if not holds(question, leg, step, part)]
                 if len(failing) == 1 and _is_membership(failing[0], side, group.name):
                     title = AttachedAcl(row, "port group", group.name).title
                     yield NearMiss(Miss.MEMBER, f"{title} would allow it, but {called(port)} is not in that group")
@@ -215,7 +215,8 @@ def _searched_groups(question: Question, step: TraceStep, named: list[str]) -> I
         yield f"{called(port)} is also in {groups} not allow it"
 
 
-def _holds(question: Question, leg: Leg, step: TraceStep, condition: str, *, on_one_host: bool = False) -> bool:
+def holds(question: Question, leg: Leg, step: TraceStep, condition: str, *, on_one_host: bool = False) -> bool:
+    """Whether the packet of a step meets a condition."""
     packets = PacketSet(step.datapath, list(step.packet), leg.journey.sent.boxes if leg.journey else [])
     packets.pipeline = Pipeline.INGRESS if step.is_ingress else Pipeline.EGRESS
     if on_one_host:
@@ -231,7 +232,7 @@ def _by_port_group(question: Question, leg: Leg, step: TraceStep, condition: str
     for name in match_uses(condition).port_groups:
         ids = ids_of(question.network, nb.PortGroup, name=name) if name.startswith("pg_") else {}
         titles[name] = describe(nb.PortGroup, name, ids) or f"port group {name}"
-    if titles and _holds(question, leg, step, condition, on_one_host=True):
+    if titles and holds(question, leg, step, condition, on_one_host=True):
         groups = some_of(list(titles.values()))
         return (
             f"{called(leg.port)} is on another host, and a host knows only its own members of {groups}; "

@@ -7,8 +7,10 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
 from pyovn.catalogue.fix import Blank, Guess
+from pyovn.catalogue.neutron import is_of_network, left_out_of_dhcp
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.not_understood import not_understood
+from pyovn.diagnostics.clouds.cloud import port_with_ids
 from pyovn.diagnostics.clouds.needs import Allow, EnableDhcp
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import End, ips_of
@@ -16,7 +18,7 @@ from pyovn.diagnostics.endpoints.names import addresses_of_record
 from pyovn.diagnostics.explain.answer import decide
 from pyovn.diagnostics.explain.causes.machines import is_plugged_here, port_faults
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path, with_safe_fix
-from pyovn.diagnostics.explain.causes.permissions import AttachedAcl, acl_above, acl_behind
+from pyovn.diagnostics.explain.causes.permissions import AttachedAcl, acl_above, acl_behind, refused_address
 from pyovn.diagnostics.explain.dhcp import DHCP_REQUESTS
 from pyovn.diagnostics.explain.dns import Lookup, answer_of, checked_name, lookups
 from pyovn.diagnostics.explain.outdated import outdated
@@ -27,6 +29,7 @@ from pyovn.diagnostics.explain.result import Answer, Hop
 from pyovn.diagnostics.explain.verdict import NO, YES, judged, verdict_after
 from pyovn.diagnostics.network.addresses import PortAddress, is_within, mac_in
 from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.stages import PORT_SECURITY
 from pyovn.diagnostics.network.words import any_address, called, nbctl, place
 from pyovn.diagnostics.outside.leases import routing_tables
 from pyovn.diagnostics.reach.exchange import sent_on_link
@@ -145,20 +148,7 @@ def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str |
     options = _options(question, port, ipv6=ipv6)
     row = Row("Logical_Switch_Port", port.name, f"dhcp{version}_options")
     if options is None:
-        fact = f"{called(port)} has no DHCP{version} options"
-        if _may_have_other_server(question, port):
-            return Evidence(f"{fact}, so only a server outside OVN can answer it", row, fate=Fate.PERHAPS_LOST)
-        used = (_options(question, each, ipv6=ipv6) for each in question.network.ports(port.datapath, ""))
-        covering = (each.uuid for each in used if each and is_within(addresses[0], each.cidr))
-        fitting = next(
-            (Guess(uuid, "OPTIONS", "other ports of the subnet use these options") for uuid in covering),
-            Blank("OPTIONS"),
-        )
-        return Evidence(
-            fact,
-            row,
-            (nbctl(f"lsp-set-dhcp{version}-options", port.name, fitting, need=EnableDhcp(port, addresses[0])),),
-        )
+        return _without_options(question, port, addresses[0], row)
     offered = next((each for each in addresses if is_within(each, options.cidr)), None)
     if offered is None:
         return Evidence(
@@ -183,6 +173,33 @@ def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str |
     return next(_losses(question, port, *DHCP_REQUESTS[ipv6], port), offered)
 
 
+def _without_options(question: Question, port: LogicalPort, address: str, row: Row) -> Evidence:
+    """The cause if a port has no DHCP options for the family of an address."""
+    ipv6 = ":" in address
+    version = "v6" if ipv6 else "v4"
+    fact = f"{called(port)} has no DHCP{version} options"
+    if _may_have_other_server(question, port):
+        return Evidence(f"{fact}, so only a server outside OVN can answer it", row, fate=Fate.PERHAPS_LOST)
+
+    used = (_options(question, each, ipv6=ipv6) for each in question.network.ports(port.datapath, ""))
+    of_neighbor = next((each.uuid for each in used if each and is_within(address, each.cidr)), None)
+    switch = question.network.datapath(port.datapath)
+    of_subnet = [
+        each
+        for each in question.northbound.where(nb.DHCPOptions, columns="cidr options external_ids")
+        if (each.uuid == of_neighbor or is_of_network(each, switch.name)) and is_within(address, each.cidr)
+    ]
+    stored = port_with_ids(question.network, port.name)
+    if stored and (cause := left_out_of_dhcp(stored, of_subnet)):
+        return cause
+
+    fitting: str = Blank("OPTIONS")
+    if of_neighbor:
+        fitting = Guess(of_neighbor, "OPTIONS", "other ports of the subnet use these options")
+    fix = nbctl(f"lsp-set-dhcp{version}-options", port.name, fitting, need=EnableDhcp(port, address))
+    return Evidence(fact, row, (fix,))
+
+
 def _losses(
     question: Question, port: LogicalPort, target: PortAddress, kind: PacketKind, receiver: LogicalPort
 ) -> Iterator[Evidence]:
@@ -204,6 +221,9 @@ def _losses(
         acl = acl_behind(question, step)
         if acl and acl.row.action in ("drop", "reject"):
             yield _by_acl(question, port, acl, target, kind)
+    if steps and steps[-1].stage in PORT_SECURITY and not steps[-1].is_ingress and receiver is port:
+        cause = refused_address(question, port, steps[-1])
+        yield replace(cause, sentence=f"the DHCP offer is dropped: {cause.sentence}")
     switch = network.datapath(port.datapath)
     yield Evidence(
         f"{place(switch)} does not answer {kind}" + (f": it is lost in {steps[-1].stage_name}" if steps else "")

@@ -16,6 +16,7 @@ from pyovn.diagnostics.reach.walk import SetWalk, effect
 from pyovn.logical.actions import checks, dhcp, neighbors
 from pyovn.logical.actions.reader import subfield_of
 from pyovn.logical.actions.router_advertisement import PutRaOptions
+from pyovn.logical.constants import Constant
 from pyovn.logical.port_security import Outcome, Table, conditions
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
@@ -126,10 +127,19 @@ def yes(walk: SetWalk, packets: PacketSet, action: neighbors.LookupMac) -> None:
     write(packets.fields, subfield_of(action.target), 1)
 
 
-@effect(dhcp.PutDhcpOptions, dhcp.PutDhcpv6Options, PutRaOptions)
+@effect(dhcp.PutDhcpv6Options, PutRaOptions)
 def serve(walk: SetWalk, packets: PacketSet, action: dhcp.PutDhcpOptions) -> None:
     """`put_dhcp_opts` and similar actions return 1 for an ordinary VM.
 
     They return 0 for a spoofing sender, whose request may be invalid and is then forwarded.
     """
     write(packets.fields, subfield_of(action.target), int(walk.context.watched is None))
+
+
+@effect(dhcp.PutDhcpOptions)
+def offer(walk: SetWalk, packets: PacketSet, action: dhcp.PutDhcpOptions) -> None:
+    """`put_dhcp_opts` also addresses the reply to the offered address, as for a client without the broadcast flag."""
+    serve(walk, packets, action)
+    address = next(setting.values[0] for setting in action.settings if setting.option.name == "offerip")
+    if walk.context.watched is None and isinstance(address, Constant):
+        packets.fields[slot.NW_DST] = address.value

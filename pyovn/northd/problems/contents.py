@@ -17,6 +17,7 @@ from pyovn.northd.problems import (
     idle,
     links,
     matches,
+    neutron,
     routers,
     settings,
     shadowed,
@@ -73,11 +74,12 @@ _LOGGED = [_with_rows(*part) for part in _MISTAKES]
 _OF_ROWS = [_with_rows(*part) for part in _UNLOGGED]
 _WARNINGS = [_with_rows(*part, is_idle=True) for part in (*idle.PARTS, *upstream.PARTS)]
 _OF_HOSTS = [_with_rows(*part) for part in hosts.PARTS]
+_OF_NEUTRON = [_with_rows(*part) for part in neutron.PARTS]
 
 PROBLEMS = each(*_LOGGED)
 """The mistakes that ovn-northd logs. Exhausted keys and addresses are reported separately, by their allocators."""
 
-SHOWN = each(*_OF_HOSTS, *_OF_ROWS, *_WARNINGS)
+SHOWN = each(*_OF_HOSTS, *_OF_NEUTRON, *_OF_ROWS, *_WARNINGS)
 """The problems that ovn-northd does not log. Only tools such as `ovn-nbctl problems` compute them.
 
 They concern hosts, shadowed ACLs, ports named in policies, and rows that have no effect yet.
@@ -88,6 +90,7 @@ def problems_at(db: Engine, table: type[Table], ref: str) -> Iterator[Problem]:
     """The problems that the checks find for one row.
 
     `pyovn why` asks for those near a path. It examines the hosts by itself, because they decide its verdict.
+    It also runs Neutron's checks itself, because a port that has lost a security group explains only some losses.
     """
     for source, check in (*_LOGGED, *_OF_ROWS, *_WARNINGS):
         for item in _items(db, source, table, ref):

@@ -15,6 +15,7 @@ from pyovn.logical.port_security import allows_source, entries_in_effect
 from pyovn.northd import topology
 from pyovn.northd.addresses import Network, number_of, parse_network
 from pyovn.northd.flow import Problem
+from pyovn.northd.problems import neutron
 from pyovn.northd.problems.hosts import PORT, has_hosts, is_bound
 from pyovn.northd.problems.switch_ports import BY_ADDRESS
 from pyovn.northd.switch.dhcp import is_within
@@ -86,6 +87,9 @@ def distributed(db: Engine, ref: str) -> Iterator[Problem]:
         return
     named = _named(db, rule.logical_port)
     if named and _may_have(db, named, internal):
+        return
+    if any(neutron.floating_ip(db, ref)):
+        # That check knows which of the two columns is wrong.
         return
     holders = [
         name for switch in _switches_of(db, rule, internal) for name in BY_ADDRESS(db, (switch, internal.address))

@@ -9,6 +9,7 @@ from typing import Any
 
 from pyovn.catalogue.addresses import Holder, duplicate_fault
 from pyovn.catalogue.fix import Blank, Guess, nbctl
+from pyovn.catalogue.neutron import forbidden_fixed_ip
 from pyovn.catalogue.ports import Port, forbidden_virtual_ip
 from pyovn.logical.port_security import allows_source, entries_in_effect, parse_entry
 from pyovn.northd import topology
@@ -133,6 +134,9 @@ def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
             if not any(
                 allows_source(entry, mac, 6 if network.is_ipv6 else 4, number_of(network.address)) for entry in entries
             ):
+                if fault := forbidden_fixed_ip(row, addresses.mac, network.address):
+                    yield problem_of(db, fault)
+                    continue
                 own = f"{addresses.mac} {network.address}"
                 fact = (
                     f"port_security does not allow {own}, which is the port's own address; "

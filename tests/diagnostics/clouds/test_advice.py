@@ -27,5 +27,6 @@ PORT = "Logical_Switch_Port"
 )
 def test_change_is_described_in_the_terms_of_neutron(words, phrase):
     assert (
-        OpenStack().advice([nbctl(*words)]) == f"correct this in Neutron, which would revert a change in OVN: {phrase}"
+        OpenStack().advice([nbctl(*words)])
+        == f"correct this in Neutron (a change made only in OVN would not last): {phrase}"
     )

@@ -264,7 +264,7 @@ def test_any_cloud_that_marks_its_rows_gets_advice(key, value, title):
         assert_advice(
             text,
             "ACL to-lport 2000 of port group closed",
-            f"correct this in {title}, which may revert",
+            f"correct this in {title} (a change made only in OVN may be reverted",
             "add a rule to closed",
         )
     else:

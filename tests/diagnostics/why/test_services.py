@@ -33,6 +33,11 @@ def dhcp(settings, port="vm1"):
             "dhcp",
             "no: vm1 has no DHCPv6 options",
         ),
+        (
+            f"{dhcp(LEASE)} -- lsp-set-port-security vm1 '02:00:00:00:01:02 10.0.1.20'",
+            "dhcp",
+            "no: the DHCP offer is dropped: port_security of vm1 does not let it receive for",
+        ),
         ("", "dns", "unknown: OVN gives vm1 no DNS server"),
         (dhcp(LEASE), "dns", "no: OVN gives vm1 no DNS server"),
         (dhcp(f"{LEASE} {SERVER}"), "dns", "yes: vm1 reaches 10.0.2.2, its DNS server"),

@@ -15,6 +15,7 @@ from pyovn.catalogue.fix import is_certain, is_testable, northbound_changes
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.causes.balancing import emptied_balancers
 from pyovn.diagnostics.explain.causes.deleted_ports import deleted_receiver
+from pyovn.diagnostics.explain.causes.drift import drift_behind
 from pyovn.diagnostics.explain.causes.floating_ips import misplaced_floating_ips
 from pyovn.diagnostics.explain.causes.lost_replies import wrong_source
 from pyovn.diagnostics.explain.causes.mac_bindings import stale_bindings
@@ -47,7 +48,9 @@ def causes(question: Question) -> Iterator[Evidence]:
     yield from decided_elsewhere(question)
 
     first_loss, *later_losses = traced_losses
-    if question.needs_cause and not is_forbidden(question, first_loss):
+    if question.needs_cause and (drift := next(drift_behind(question, first_loss), None)):
+        traced_losses = [replace(drift, fate=first_loss.fate, missing=first_loss.missing), *later_losses]
+    elif question.needs_cause and not is_forbidden(question, first_loss):
         for cause in deleted_receiver(question):
             yield replace(cause, fate=first_loss.fate)
         first_loss = _with_fault_beside_path(question, first_loss)

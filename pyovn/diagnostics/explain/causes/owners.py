@@ -18,7 +18,7 @@ from pyovn.diagnostics.network.view import NORTHBOUND
 from pyovn.schemas import nb, sb
 
 _TABLES = {table.__table__: table for table in NORTHBOUND}
-_NAMED = (nb.LogicalSwitch, nb.LogicalRouter, nb.LogicalSwitchPort, nb.LogicalRouterPort, nb.LoadBalancer)
+_NAMED = (nb.LogicalSwitch, nb.LogicalRouter, nb.LogicalSwitchPort, nb.LogicalRouterPort, nb.LoadBalancer, nb.PortGroup)
 
 
 def with_safe_fix(question: Question, found: Answer) -> Answer:

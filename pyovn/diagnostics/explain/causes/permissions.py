@@ -6,7 +6,9 @@ from collections.abc import Iterator
 from operator import attrgetter
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.neutron import forbidden_fixed_ip
 from pyovn.core.value import Value, replace
+from pyovn.diagnostics.clouds.cloud import port_with_ids
 from pyovn.diagnostics.clouds.known import describe, describe_holder, owner_of
 from pyovn.diagnostics.clouds.needs import Allow, AllowAddress
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
@@ -457,24 +459,30 @@ def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         cause = disabled_router(question, peer) if peer else dangling(question, row)
         if cause:
             return cause
+    return refused_address(question, port, last)
 
-    packet = last.packet
+
+def refused_address(question: Question, port: LogicalPort, step: TraceStep) -> Evidence:
+    """The cause if the port security of a port does not allow the addresses of a step's packet."""
+    packet = step.packet
     ipv6 = packet[slot.ETH_TYPE] == ETH_IPV6
     source, destination = _ip_addresses(packet, ipv6=ipv6)
-    if last.is_ingress:
+    if step.is_ingress:
         verb = "send from"
-        mac = packet[slot.ETH_SRC]
+        mac = format_mac(packet[slot.ETH_SRC])
         address = text_of(source, ipv6=ipv6)
     else:
         verb = "receive for"
-        mac = packet[slot.ETH_DST]
+        mac = format_mac(packet[slot.ETH_DST])
         address = text_of(destination, ipv6=ipv6)
 
-    entry = f"{format_mac(mac)} {address}"
-    fact = f"port_security of {port.name} does not let it {verb} {entry}, only {' or '.join(port.security)}"
-    remedy = nbctl("lsp-set-port-security", port.name, *port.security, entry, need=AllowAddress(port, address))
-    culprit = Row("Logical_Switch_Port", port.name, "port_security", row.uuid if row else "")
-    return Evidence(fact, culprit, (remedy,))
+    row = port_with_ids(question.network, port.name)
+    if row and (fault := forbidden_fixed_ip(row, mac, address)):
+        return fault
+    used = f"{mac} {address}"
+    fact = f"port_security of {port.name} does not let it {verb} {used}, only {' or '.join(port.security)}"
+    remedy = nbctl("lsp-set-port-security", port.name, *port.security, used, need=AllowAddress(port, address))
+    return Evidence(fact, Row("Logical_Switch_Port", port.name, "port_security", row.uuid if row else ""), (remedy,))
 
 
 def arp_blocked(question: Question, leg: Leg) -> Iterator[Evidence]:
