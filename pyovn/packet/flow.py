@@ -124,8 +124,9 @@ def dissect(frame: bytes, flow: PacketFields, vlan_limit: int = 1) -> Layers:
 
 
 def _parse_vlan_tags(frame: bytes, flow: PacketFields, limit: int) -> tuple[int, int]:
-    """Read VLAN tags; returns the start of the payload and its Ethernet type."""
+    """Read up to `limit` VLAN tags into `flow`; returns the start of the payload and its Ethernet type."""
     at = 14
+    # The caller has seen ETH_VLAN or ETH_QINQ. This stands for either, so the early return reads the frame's own type.
     eth_type = ETH_VLAN
     for place in TAGS[:limit]:
         if eth_type not in (ETH_VLAN, ETH_QINQ) or len(frame) < at + 4:

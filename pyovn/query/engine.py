@@ -176,6 +176,7 @@ class Engine:
             self._feed_table(table, table_changes)
 
     def _feed_table(self, table: type[Any], changes: Iterable[Change]) -> None:
+        """Store one table's changes, mark their readers, and tell collections which rows have entered or left."""
         rows = self._rows.setdefault(table, {})
         indexes = self._indexes.get(table)
         filters = self._filters.get(table, ())

@@ -256,7 +256,7 @@ def _request(asker: PacketSet, target: Bits) -> PacketSet:
 
 
 def _turn(packets: PacketSet, mac: Bits) -> None:
-    """Turn requests into their replies."""
+    """Turn requests into their replies, which come from `mac` and announce it."""
     fields = packets.fields
     fields[slot.ETH_DST] = fields[slot.ETH_SRC]
     fields[slot.ETH_SRC] = mac
@@ -278,8 +278,8 @@ def _is_reply(packets: PacketSet) -> bool:
 
 
 @effect(Nested)
-def replace(walk: SetWalk, packets: PacketSet, action: Nested) -> Sequence[PacketSet]:
-    """Run an action with a nested block.
+def run_nested(walk: SetWalk, packets: PacketSet, action: Nested) -> Sequence[PacketSet]:
+    """Run an action whose nested block works on a new packet. The original packets do not reach the next action.
 
     `nd_na { … };` answers a solicitation. The other actions reject the packet or request an unresolved next hop, so the
     packet is lost.
@@ -357,14 +357,16 @@ def resolve_by_router(
     return resolutions, unresolved
 
 
-def _asker(context: WalkContext, waiting: PacketSet, side: LogicalPort, source: PortAddress, host: int) -> PacketSet:
-    """The packet set from which a router's ARP request on a switch is built.
+def _asker(context: WalkContext, waiting: PacketSet, peer: LogicalPort, source: PortAddress, host: int) -> PacketSet:
+    """The packet set from which a router's ARP or ND request is built.
 
+    `waiting` are the packets that need the next hop, and `peer` is the port by which the request enters the switch.
     If `host` is `ANY_HOST`, the request is sent on the host of the waiting packets.
     """
-    switch = context.network.datapath(side.datapath)
-    inport = context.network.port_number(side.name)
-    asker = entering(switch, inport, host or waiting.fields[HOST], waiting.boxes)
+    switch = context.network.datapath(peer.datapath)
+    inport = context.network.port_number(peer.name)
+    sending_host = waiting.fields[HOST] if host == ANY_HOST else host
+    asker = entering(switch, inport, sending_host, waiting.boxes)
     asker.hops = waiting.hops + 1
     asker.fields[slot.ETH_SRC] = source.mac
     if source.ipv6:

@@ -122,9 +122,16 @@ class CtEntry:
         self.reply = reply
         """The key of reply packets, as they arrive: the translated key, reversed."""
         self.state = state
+        """The connection's stage, such as TCP SYN_SENT."""
         self.began = began
         self.expires = expires
-        self.replied = self.assured = self.is_spared = False
+        self.replied = False
+        self.assured = False
+        """The connection has advanced far enough to be protected from eviction."""
+        self.is_spared = False
+        """The connection is protected from eviction for its first `SPARED_S` seconds. Its first packet exceeded the
+        fair share (`has_share`) in this zone, but had passed that check before.
+        """
         self.mark = self.label = 0
         self.tcp: Conversation | None = None
         self.version = 0

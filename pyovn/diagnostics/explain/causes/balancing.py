@@ -182,6 +182,7 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Evidence]:
         return
 
     is_outside = leg.departed is not None and leg.departed.kind in PHYSICAL
+    # A physical router may send the packet back, after which it may arrive (`possible`) or is lost (`failing`).
     back = routed_back(leg.stray) if is_outside and leg.stray else RoutedBack([], [])
     serving = [row for row in rows if _serves_traffic(question, row)]
     if not serving:
@@ -197,7 +198,7 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Evidence]:
     if back.possible and visited.intersection(translating(question.network, question.goal.addresses[0])):
         sentence = f"{cause.sentence}, so it arrives only if a physical router sends it back"
         yield replace(cause, sentence=sentence, fate=Fate.PERHAPS_LOST)
-    elif not any(back) and not _is_lost_before(question, leg, cause):
+    elif not back.possible and not back.failing and not _is_lost_before(question, leg, cause):
         yield cause
 
 

@@ -8,7 +8,13 @@ from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.catalogue.fix import Blank
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.explain.causes.outside import SNAT, applied_rule, as_uplink_address, rule_row, without_gateway
+from pyovn.diagnostics.explain.causes.outside import (
+    GUESSED_SNAT,
+    applied_rule,
+    as_uplink_address,
+    rule_row,
+    without_gateway,
+)
 from pyovn.diagnostics.explain.causes.route_commands import nat_rules, network_of
 from pyovn.diagnostics.explain.causes.routes import nowhere_translated
 from pyovn.diagnostics.explain.packet_trace import Leg
@@ -109,7 +115,7 @@ def _by_source(question: Question, there: Leg, uplink: LogicalPort) -> Evidence 
         if prefix is None or rule.type == "snat" or not prefix.has_subnet:
             return None
         fact += f": the {rule.type} rule for {rule.logical_ip} is ignored, because only snat accepts a subnet"
-        return Evidence(fact, rule_row(rule, "type"), (nbctl("set", "NAT", rule.uuid, "type=" + SNAT),))
+        return Evidence(fact, rule_row(rule, "type"), (nbctl("set", "NAT", rule.uuid, "type=" + GUESSED_SNAT),))
     if not has_gateway(uplink):
         return None
     remedy = nbctl(

@@ -39,7 +39,7 @@ from pyovn.packet import slot
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import LoadBalancerOptions
 
-SNAT = Guess("snat", "TYPE", "only that type accepts a subnet")
+GUESSED_SNAT = Guess("snat", "TYPE", "only that type accepts a subnet")
 
 
 def as_uplink_address(address: object) -> Guess:
@@ -422,7 +422,7 @@ def _not_applied(rule: nb.NAT, fact: str, uplink_address: IPv4Interface | IPv6In
     """The cause for a rule that covers a source but has not translated it."""
     prefix = parse_address(rule.logical_ip)
     if rule.type != "snat" and prefix and prefix.has_subnet:
-        remedy = nbctl("set", "NAT", rule.uuid, "type=" + SNAT)
+        remedy = nbctl("set", "NAT", rule.uuid, "type=" + GUESSED_SNAT)
         return Evidence(f"{fact}: only snat accepts a subnet", rule_row(rule, "type"), (remedy,))
     if rule.type == "snat" and not is_within(rule.external_ip, str(uplink_address.network)):
         remedy = nbctl("set", "NAT", rule.uuid, "external_ip=" + atom(as_uplink_address(uplink_address.ip)))
