@@ -13,7 +13,7 @@ from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.outside.facts import physical_route
 from pyovn.diagnostics.outside.leases import leases
-from pyovn.diagnostics.outside.routers import PhysicalRoute, routers_on, routes_onto, stated_routers
+from pyovn.diagnostics.outside.routers import PhysicalRoute, routers_on, routes_onto, routing_table, stated_routers
 from pyovn.diagnostics.outside.segments import ports_of_machine, ports_on_segment
 from pyovn.diagnostics.reach.neighbors import Resolution
 from pyovn.diagnostics.reach.packets import PacketSet, entering
@@ -70,15 +70,29 @@ def _from_router(
     for (last, route, before), boxes in by_path(network, router, packets):
         if route is None:
             continue
-        facts = tuple(physical_route(*hop, is_known=is_stated) for hop in (*before, (last, route)))
-        if any(fact in packets.facts for fact in facts):
+        path = (*before, (last, route))
+        if any(_has_been_routed(packets, *hop, is_stated=is_stated) for hop in path):
             # The packets are in a routing loop through the logical network.
             continue
         routed = packets.copy(boxes)
-        routed.facts += facts
+        routed.facts += tuple(physical_route(*hop, is_known=is_stated) for hop in path)
         for entry in ports_on_segment(network, route.segment):
             if entry.kind == "localnet" and (is_stated or entry.datapath == localnet.datapath):
                 yield from _onto(context, routed, entry, route)
+
+
+def _has_been_routed(packets: PacketSet, router: Router, route: PhysicalRoute, *, is_stated: bool) -> bool:
+    """Whether a router has already sent these packets to the prefix of a route.
+
+    Its other routes to that prefix count too. Otherwise a loop would be followed through them in every possible order.
+    """
+    if not packets.facts:
+        return False
+    for other in routing_table(router):
+        has_same_prefix = other.prefix.mask == route.prefix.mask and other.prefix.covers(route.prefix)
+        if has_same_prefix and physical_route(router, other, is_known=is_stated) in packets.facts:
+            return True
+    return False
 
 
 def _onto(context: WalkContext, packets: PacketSet, entry: LogicalPort, route: PhysicalRoute) -> Iterator[Forwarded]:

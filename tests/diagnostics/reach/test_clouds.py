@@ -113,6 +113,13 @@ def test_every_verdict_is_known_and_right_if_the_outside_is_described(seed):
 
 
 @pytest.mark.long
+def test_routing_loop_ends_although_the_physical_router_has_many_interfaces_in_one_subnet():
+    results, wrong, _ = ask(15016, 40, is_described=True)
+    assert not wrong
+    assert results["yes"]
+
+
+@pytest.mark.long
 def test_only_a_yes_is_in_doubt_if_a_switch_learns_mac_addresses_on_several_segments():
     results, wrong, _ = ask(8440, 60, lambda source, target, kind: source.startswith("m9-"), is_described=True)
     assert not wrong and set(results) == {"unknown", "no"}
