@@ -169,3 +169,26 @@ def test_new_default_route_opens_no_unlisted_traffic_of_another_zone():
         site.lab.must("node2", command)
     site.settle(1)
     assert site.works(other) == worked or "10.0.1.10" in " ".join(answer["opens"])
+
+
+def assert_no_yes_for_lost_traffic(site, question):
+    probe = next(each for each in site.candidates if site.question(each, "node1") == question)
+    site.settle(1)
+    assert site.works(probe) or tools.why(site, probe, on_hosts=True)["verdict"] != "yes"
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="an ECMP route via this unusable next hop gets a yes")
+def test_second_default_route_that_loses_packets_is_noticed():
+    site = sites.build(3024)
+    Trial(site, 3024).prepare()
+    site.lab.must("node1", "ovn-nbctl --wait=hv --ecmp lr-route-add r2 0.0.0.0/0 203.0.113.105 r2-s9")
+    assert_no_yes_for_lost_traffic(site, "m2-10@10.0.2.10 internet icmp")
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="this loss by options:distributed gets a yes")
+def test_distributed_load_balancer_that_loses_direct_traffic_to_a_vm_is_noticed():
+    site = sites.build(3033)
+    Trial(site, 3033).prepare()
+    balancer = "1e501714-95cb-4661-a6a4-6db412967169"
+    site.lab.must("node1", f"ovn-nbctl --wait=hv set Load_Balancer {balancer} options:distributed=true")
+    assert_no_yes_for_lost_traffic(site, "m9-20@2001:db8:9::20 2001:db8:2::10 tcp/80")
