@@ -198,6 +198,32 @@ _PARTS = (
         "A chain is named only if all rules before its verdict match on addresses, ports, devices and connection "
         "states. Of iptables, only the table `filter` is read.",
     ),
+    Heading("KUBE-OVN"),
+    Paragraph("Without the southbound database, each of these patched features makes some answers unknown."),
+    Entry(
+        "Routes with policy=src-ip rank below other routes",
+        "Packets that take such a route, and also match a route with a shorter prefix.",
+    ),
+    Entry(
+        "ls_ct_skip_dst_lport_ips, skip_conntrack_dst_cidrs",
+        "Packets to a VIP that is in one of the router's subnets, or in a prefix that the option lists.",
+    ),
+    Entry("ls_dnat_mod_dl_dst", "Packets to a VIP on a switch that has no router."),
+    Entry("node_local_dns_ip", "Packets to the address in that option."),
+    Entry("bcast_arp_req_flood=false", "ARP requests that a switch would flood."),
+    Entry("version_compatibility of 22.03 or older", "All packets."),
+    Entry(
+        "A load balancer with prefer_local_backend, or on a router with several gateway ports",
+        "Packets to that load balancer's VIPs.",
+    ),
+    Entry(
+        "A router port with bfd-only",
+        "Packets to that port's address, and packets that match a routing policy with BFD.",
+    ),
+    Entry(
+        "A router port without a gateway chassis, on a switch with a physical network",
+        "Packets from the physical network to the router, and packets that the router sends back into the same switch.",
+    ),
     Heading("PYOVN OBSERVE"),
     Paragraph(
         "Samples are limited, so that one flood does not hide other senders' drops. Filters apply after these limits."
