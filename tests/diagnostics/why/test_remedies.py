@@ -101,7 +101,7 @@ def test_untested_acl_lets_the_replies_pass(net):
 
 
 def test_verdict_is_printed_before_the_fix_is_tested(net, monkeypatch):
-    monkeypatch.setattr(repair, "tried", Mock(side_effect=CommandError("stopped")))
+    monkeypatch.setattr(repair, "with_tested_fix", Mock(side_effect=CommandError("stopped")))
     type_in(net, "lsp-set-enabled vm2 disabled")
     assert net.sh("node1", "pyovn why vm1 vm2").out == "no: vm2 is disabled\n"
 
