@@ -17,7 +17,6 @@ from tests.growth.census import take_census
 
 DIVISOR = 100
 BOUNDS = {
-    "pyovn.controller.host.grace": ("GRACE_S",),
     "pyovn.core.caches": ("MIN_REMOVED", "MAX_LONG_TEXT"),
     "pyovn.core.stopwatch": ("WINDOW",),
     "pyovn.ovsdb.engine.history": ("MIN_BYTES",),

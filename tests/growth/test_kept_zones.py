@@ -1,22 +1,45 @@
-"""The conntrack zone of a deleted port is kept only for a limited time after a reconnection."""
+"""Conntrack zones and connections are kept only for a limited time, however often the database reconnects."""
 
 import pytest
 
 from pyovn.controller.host import grace
-
-RENEWED = pytest.mark.xfail(
-    strict=True, raises=AssertionError, reason="each reconnection restarts the grace period of zones that are kept"
-)
+from pyovn.openflow.message import CtFlush
 
 
-@pytest.mark.parametrize("interval_s", [30, pytest.param(10, marks=RENEWED)])
-def test_zone_of_a_deleted_port_is_released_although_the_database_keeps_reconnecting(interval_s, monkeypatch):
+@pytest.fixture
+def keeper(monkeypatch):
     monkeypatch.setattr(grace, "is_uncompiled", lambda db: False)
-    keeper = grace.Grace(None)
-    unused_zones = {"deleted port": 7}
-    for now in range(600):
+    return grace.Grace(None)
+
+
+@pytest.mark.parametrize("interval_s", [1, 7, 30])
+def test_each_deleted_port_gets_one_grace_period_although_the_database_keeps_reconnecting(keeper, interval_s):
+    """One port and one load balancer are deleted during each disconnection."""
+    deleted_at = {}
+    flushed = []
+    for now in range(200):
+        unused_zones = dict(keeper.zones)
+        lost = []
         if now % interval_s == 0:
+            deleted_at[f"port{now}"] = now
+            unused_zones[f"port{now}"] = now
+            lost.append(CtFlush(zone=now))
             keeper.suspect(unused_zones, now)
         keeper.spare(unused_zones, now, is_loading=False)
-        unused_zones = keeper.zones
-    assert not unused_zones
+        flushed += keeper.flushes([], lost)
+
+        expired = {port for port, at in deleted_at.items() if now >= at + grace.GRACE_S}
+        assert keeper.zones.keys() == deleted_at.keys() - expired
+        assert {f"port{flush.zone}" for flush in flushed} == expired
+
+
+def test_port_that_has_returned_gets_a_new_grace_period(keeper):
+    zones = {"port": 7}
+    keeper.suspect(zones, 0)
+    keeper.spare(zones, 0, is_loading=False)
+    keeper.spare({}, 5, is_loading=True)
+    keeper.suspect(zones, 15)
+    keeper.spare(zones, 15, is_loading=False)
+    keeper.spare(zones, 14 + grace.GRACE_S, is_loading=False)
+    assert keeper.zones == zones
+    assert keeper.due(14 + grace.GRACE_S) == 15 + grace.GRACE_S

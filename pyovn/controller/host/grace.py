@@ -52,33 +52,34 @@ class Grace:
         self._db = db
         self._until: dict[str, float] = {}
         """For each entry of `zones`, the time until which it is kept while southbound rows are awaited."""
-        self._suspects: set[str] = set()
+        self._suspects: dict[str, float] = {}
         """The ports and datapaths that had zones at the last call of `suspect`. If one of them disappears, its zone is
-        kept.
+        kept until this time.
         """
-        self._suspects_until = NEVER
         self._awaited_northd = False
-        self._flushes: dict[Ended, None] = {}
+        self._flushes: dict[Ended, frozenset[str]] = {}
+        """For each postponed flush, the keys that `zones` had at that moment."""
         self._has_new_zones = False
 
     def suspect(self, users: Iterable[str], now: float) -> None:
         """Keep the conntrack zones of the ports and datapaths in `users` for `GRACE_S`, even if their rows disappear.
 
         Rows may be missing for a while after the Chassis row is recreated or the southbound database reconnects.
+        A grace period that already keeps a zone is not extended, or frequent reconnections would keep it for ever.
         """
-        self._suspects = set(users)
-        self._suspects_until = now + GRACE_S
+        running = {name: end for name, end in self._suspects.items() if name in self.zones}
+        self._suspects = {name: running.get(name, now + GRACE_S) for name in users}
 
     def spare(self, unused: Mapping[str, int], now: float, *, is_loading: bool) -> None:
         """Choose the unused zones to keep, and store them in `zones`."""
         awaits_northd = bool(self._suspects) and is_uncompiled(self._db)
         if awaits_northd or self._awaited_northd:
-            self._suspects_until = now + GRACE_S
+            self._suspects = dict.fromkeys(self._suspects, now + GRACE_S)
         self._awaited_northd = awaits_northd
-        if now >= self._suspects_until:
-            self._suspects = set()
-        elif not is_loading:
-            self._suspects &= unused.keys()
+        self._suspects = {
+            name: end for name, end in self._suspects.items() if now < end and (is_loading or name in unused)
+        }
+
         until = {name: self._until.get(name, now + GRACE_S) for name in unused}
         zones = {
             name: number
@@ -89,8 +90,8 @@ class Grace:
         self.zones, self._until = zones, {name: until[name] for name in zones}
 
     def postpone(self, flushes: Iterable[Ended]) -> None:
-        """Have `flushes` return these connections as soon as no zone is kept, unless they are allowed again before."""
-        self._flushes |= dict.fromkeys(flushes)
+        """Have `flushes` return these connections after the present grace periods, unless they are allowed again."""
+        self._flushes |= dict.fromkeys(flushes, frozenset(self.zones))
 
     def flushes(self, gained: Collection[Ended], lost: Collection[Ended]) -> list[Ended]:
         """Return the connections to flush now.
@@ -105,12 +106,14 @@ class Grace:
         else:
             due += lost
         self._has_new_zones = False
-        if not self.zones:
-            due += self._flushes
-            self._flushes = {}
+
+        ended = {names for names in set(self._flushes.values()) if names.isdisjoint(self.zones)}
+        if ended:
+            due += [flush for flush, names in self._flushes.items() if names in ended]
+            self._flushes = {flush: names for flush, names in self._flushes.items() if names not in ended}
         return due
 
     def due(self, now: float) -> float:
         """The next time at which the grace period of a kept zone ends."""
-        times = (self._suspects_until, *self._until.values()) if self.zones else ()
+        times = (*self._suspects.values(), *self._until.values()) if self.zones else ()
         return min((at for at in times if at > now), default=NEVER)
