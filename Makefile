@@ -15,7 +15,7 @@ KERNEL_SCRIPTS ?= module ebpf oracle
 # The Pythons that `make release-check` tests besides the default one: the one that never frees interned strings, and the newest.
 PYTHONS ?= 3.12 3.14
 CLOUDS ?= $(patsubst tests/clouds/test_%.py,%,$(wildcard tests/clouds/test_*.py))
-# The release from which the soak upgrades a host: the newest commit in the changelog's table.
+# The release that the soak and `make test-previous` run: the newest commit in the changelog's table.
 PREVIOUS ?= $(shell sed -n 's/^| [0-9.]* | `\(.*\)` |$$/\1/p' CHANGELOG.md | head -n 1)
 IMAGE ?= localhost/pyovn
 BUILDER ?= $(if $(shell command -v podman),podman,buildah)
@@ -25,7 +25,7 @@ BUILT := build/compiled-O$(or $(PYOVN_OPT_LEVEL),2)$(if $(findstring sanitize,$(
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
+.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-previous test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -122,6 +122,11 @@ test-cloud-%:
 soak: $(VENV)/.developing system  ## Run a cloud under faults for an hour, as root
 	sh tests/clouds/soak/install.sh $(PREVIOUS)
 	PYTHONDONTWRITEBYTECODE= tests/clouds/enter.sh $(BIN)/python -m tests.clouds.soak --previous $(VENV)/release-$(PREVIOUS) $(SOAK)
+
+# The previous release's commands and stored data, with both releases. PYTEST_ADDOPTS='-k doctor' chooses some.
+test-previous: $(VENV)/.developing system  ## Compare with the previous release, as root
+	sh tests/clouds/soak/install.sh $(PREVIOUS)
+	PYOVN_PREVIOUS=$(PREVIOUS) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest tests/previous
 
 # The Debian package, in dist/. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
 deb:  ## Build the Debian package

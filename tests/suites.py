@@ -67,6 +67,7 @@ def all_suites(options, commit):
     for version in options.pythons:
         yield Suite(f"python-{version}", (f"test-python-{version}",), SOURCES)
     yield Suite("test-reference", ("test-reference",), modules, (REFERENCE,), uses_reference=True)
+    yield Suite("test-previous", ("test-previous",), modules, (ROOT,))
     for kernel in options.kernels:
         # Only the newest kernel has the timeouts that the oracle needs.
         scripts = ("module", "ebpf", "oracle") if kernel == options.kernels[-1] else ("module", "ebpf")
