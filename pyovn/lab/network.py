@@ -88,8 +88,9 @@ class Network(Cloud):
 
     def sh(self, host: str, line: str) -> Outcome:
         """Run a command line on a host, or in a VM."""
-        if host not in self.nodes:
+        if host not in self.nodes and host not in self.machines:
             host = self.find(host).name
+        if host not in self.nodes:
             self.prepare(host, line)
         host, line = self.where(host, line)
         if host in self.nodes and not self.nodes[host].running:

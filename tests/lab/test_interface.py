@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.lab import Mistake
+from pyovn.lab import Mistake, Network
 from pyovn.packet import pcap
 from pyovn.schemas import nb, sb
 
@@ -64,3 +64,10 @@ def test_guest_can_be_attached_to_a_port_with_any_name(ovn):
         ovn.guest("node1", f"g'{number}", f"02:00:00:00:01:0{number}", f"10.0.0.10{number}/24", port=port)
         ovn.sync()
         assert ovn.nbctl("lsp-get-up", port) == "up"
+
+
+def test_outside_machine_can_be_connected_before_there_is_a_central_node():
+    net = Network()
+    net.node("node1", "192.168.0.1")
+    net.connect_outside("172.16.0.1/24")
+    assert "172.16.0.1/24" in net.must("outside", "ip addr show eth0")
