@@ -222,6 +222,16 @@ def quote(text: str) -> str:
     )
 
 
+STRING_LITERAL = r'"(?:[^"\\]|\\.)*"'
+"""A regular expression for a result of `quote`."""
+
+
+def unquote(literal: str) -> str:
+    """The string that a `STRING_LITERAL` stands for; empty if it has a bad escape."""
+    token = _string(literal)
+    return token.name if token.kind == "string" else ""
+
+
 def format_token(token: Token) -> str:
     """The token in its shortest spelling."""
     if token.kind == "error":

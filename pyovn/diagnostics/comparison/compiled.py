@@ -26,6 +26,7 @@ from pyovn.diagnostics.network.stages import ACL_EVAL, is_refusal, stage_named
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.reach.flows import tables_in
 from pyovn.logical.actions.learned import parse_endpoint
+from pyovn.logical.lexer import STRING_LITERAL, unquote
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
@@ -37,8 +38,8 @@ _TIER = re.compile(r"reg8\[30\.\.31\] == (\d) && ")
 _CONNTRACK_HINT = re.compile(r"(?:reg8\[30\.\.31\] == \d && )?\(?reg0\[(?:7|8|9|10)\] == 1")
 _LOG = re.compile(r'log\((?:"(?:[^"\\]|\\.)*"|[^")])*\);')
 _VERDICTS = {"reg8[16] = 1": "allow", "reg8[17] = 1": "drop", "reg8[18] = 1": "reject"}
-_TO_PORT = re.compile(r'outport == "(.*)"')
-_MULTICAST_FROM_PORT = re.compile(r'eth\.mcast && inport == "(.*?)"(?: &&.*)?')
+_TO_PORT = re.compile(rf"outport == ({STRING_LITERAL})")
+_MULTICAST_FROM_PORT = re.compile(rf"eth\.mcast && inport == ({STRING_LITERAL})(?: &&.*)?")
 _ROUTE = re.compile(rf"(?:reg7 == (\d+) && )?ip[46]\.(src|dst) == ({_ADDRESS})")
 _NEXT_HOP = re.compile(rf"\b(?:xx)?reg0 = ({_ADDRESS});")
 _GROUP = re.compile(r"reg8\[0\.\.15\] ==? ([1-9]\d*)")
@@ -112,8 +113,9 @@ class Compilation:
                 yield ports[row.logical_port]._replace(key=(SECURITY, row.logical_port, frozenset(row.port_security)))
         for flow in self._in(Stage.LS_IN_L2_UNKNOWN, Stage.LS_OUT_APPLY_PORT_SEC):
             found = _TO_PORT.fullmatch(flow.match)
-            if found and found[1] in ports and found[1] != _NO_PORT and is_refusal(flow.actions):
-                yield ports[found[1]]._replace(key=("disabled", found[1]))
+            name = unquote(found[1]) if found else _NO_PORT
+            if name in ports and name != _NO_PORT and is_refusal(flow.actions):
+                yield ports[name]._replace(key=("disabled", name))
         names = _group_names(network).get(str(self._datapath.key), [])
         for group in network.southbound.among(sb.PortGroup, "name", names):
             for member in ports.keys() & group.ports:
@@ -147,8 +149,8 @@ class Compilation:
             yield Rule(nb.LogicalRouterPort, key, row)
         for flow in self._in(Stage.LR_IN_ADMISSION):
             found = _MULTICAST_FROM_PORT.fullmatch(flow.match)
-            if found and found[1] in bindings:
-                yield Rule(nb.LogicalRouterPort, ("enabled", found[1]), bindings[found[1]])
+            if found and (name := unquote(found[1])) in bindings:
+                yield Rule(nb.LogicalRouterPort, ("enabled", name), bindings[name])
 
     def _routes(self) -> Iterator[Rule]:
         groups = _ecmp_groups(self._in(Stage.LR_IN_IP_ROUTING_ECMP))

@@ -30,6 +30,7 @@ from pyovn.diagnostics.reach.space import Box, Divided, is_to_itself, tidy
 from pyovn.diagnostics.reach.ties import Rivals, Tie
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, number_at, within
 from pyovn.logical.actions.environment import Action
+from pyovn.logical.lexer import STRING_LITERAL, unquote
 from pyovn.logical.sets import Range, merge
 from pyovn.logical.tables import LONGEST, Pipeline
 from pyovn.logical.templates import expand_templates
@@ -41,7 +42,7 @@ from pyovn.schemas import sb
 
 MAX_HOPS = 40
 """Packets that pass more datapaths than this are in a forwarding loop."""
-RESIDENT = re.compile(r'(?<!!)is_chassis_resident\("([^"]+)"\)')
+RESIDENT = re.compile(rf"(?<!!)is_chassis_resident\(({STRING_LITERAL})\)")
 ROUTING = "ip.ttl--"
 """An action that the flows of routes have."""
 SYMMETRIC_REPLY = "ecmp_reply_eth = eth.src"
@@ -339,7 +340,7 @@ class SetWalk:
             return boxes
         matched = self._matched(flow, packets, inside if outside or unfit else boxes)
         if matched.fields[HOST] == ANY_HOST and (resident := RESIDENT.search(flow.match)):
-            port = self.network.port(resident[1])
+            port = self.network.port(unquote(resident[1]))
             host = self.network.host_number(port.chassis) if port else ANY_HOST
             if self.follows_physical_networks and on_other_segment(self.network, matched, 0, host):
                 return outside + unfit

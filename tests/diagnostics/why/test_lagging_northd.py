@@ -36,3 +36,12 @@ def test_command_waits_for_northd(lagging, question, monkeypatch):
     monkeypatch.setattr(LabClient, "wait", resuming)
     done = lagging.sh("node1", question)
     assert (done.status, "ACL from-lport 3000 of switch web drops it" in done.out) == (1, True), done.out
+
+
+@pytest.mark.parametrize("name", ['a"b', "a\\b", "a\tb"])
+def test_ports_whose_names_need_escapes_in_flows_do_not_look_uncompiled(net, name):
+    net.nbctl("lsp-add", "web", name, "--", "lsp-set-enabled", name, "disabled")
+    net.nbctl("lrp-add", "r1", f"r1-{name}", "02:00:00:00:77:01", "10.0.77.1/24")
+    net.sync()
+    assert "is ovn-northd running?" not in net.sh("node1", "pyovn problems").out
+    assert net.sh("node1", "pyovn why --no-preview vm1 vm2").status == 0

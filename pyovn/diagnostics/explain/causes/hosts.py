@@ -39,6 +39,7 @@ from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.logical.actions.fields import Load
 from pyovn.logical.actions.reader import subfield_of
+from pyovn.logical.lexer import unquote
 from pyovn.logical.tables import Pipeline
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import nb, sb, vswitch
@@ -62,10 +63,10 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for gateway ports and distributed floating IPs that are not bound to a host."""
     network = question.network
     takers = [
-        network.port(name)
+        network.port(unquote(literal))
         for table in leg.tables
         if table.packet[HOST] == ANY_HOST
-        for name in RESIDENT.findall(table.match)
+        for literal in RESIDENT.findall(table.match)
     ]
     # A switch outputs in the table that chooses the port, and the egress pipeline sees only the distributed port.
     chosen = [
