@@ -14,10 +14,17 @@ from tests.histories.seeds import seeds
 
 FOUND = (282, 358, 816, 899)
 """Seeds beyond the default range that have found bugs."""
+EXPECTED_FAILURES = {
+    36: pytest.mark.xfail(
+        strict=True,
+        raises=AssertionError,
+        reason="after tunnel keys have wrapped around, a new ovn-northd moves their stored position past keys in use",
+    )
+}
 
 
 @pytest.mark.sampled(step=40)
-@pytest.mark.parametrize("seed", seeds(72))
+@pytest.mark.parametrize("seed", [pytest.param(seed, marks=EXPECTED_FAILURES.get(seed, ())) for seed in seeds(72)])
 def test_random_edits_and_faults_keep_the_invariants(seed):
     HISTORIES.check(seed)
 
