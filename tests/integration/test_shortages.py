@@ -71,7 +71,7 @@ def test_upcall_device_is_recreated_later(veths):
     need_fast_path(veths)
     with without_descriptors(veths):
         ip(veths, "a", "link del ovs-uplink")
-        eventually(lambda: "_recreate left out" in log(veths))
+        eventually(lambda: "_recreate_upcall_tap left out" in log(veths))
     eventually(lambda: "ovs-uplink" in veths.run("ip", "link", host="a"))
     veths.guest("a", "g1", "10.0.0.1")
     veths.guest("a", "g2", "10.0.0.2")

@@ -163,7 +163,7 @@ def test_new_default_route_opens_no_unlisted_traffic_of_another_zone():
     routes = site.rows("node2")["Logical_Router_Static_Route"].values()
     (route,) = (row for row in routes if (row.ip_prefix, row.policy) == ("10.0.2.0/24", "src-ip"))
     site.lab.must("node2", f"ovn-nbctl --wait=hv clear Logical_Router_Static_Route {route.uuid} policy")
-    answer = tools.why_on(site, own, "node2", "")
+    answer = tools.why_on(site, own, "node2", "--no-history")
     worked = site.works(other)
     for command in answer["remedy"]:
         site.lab.must("node2", command)

@@ -15,6 +15,7 @@ from pyovn.diagnostics.doctor.report import result_of
 from pyovn.diagnostics.doctor.routing import bridged_redirects, routed_switches
 from pyovn.lab import load
 from tests.diagnostics.doctor.test_report import DEVICES, LabSystem
+from tests.diagnostics.fixes import filled
 
 pytestmark = pytest.mark.long
 
@@ -161,7 +162,7 @@ def test_bridged_redirect_needs_a_mapping_of_the_gateways_network():
     lab.must("node2", "ovs-vsctl remove open . external_ids ovn-bridge-mappings")
     assert not works(lab)
     (fault,) = faults(lab, "node2")
-    lab.must("node2", fault["fix"])
+    lab.must("node2", filled(fault["fix"]))
     assert works(lab) and faults(lab, "node2") == []
 
 

@@ -92,6 +92,8 @@ def test_page_that_has_no_state_yet_does_not_suggest_that_there_are_no_problems(
     page.wait("document.querySelector('#problems h2')")
     assert texts(page, "#problems h2") == ["Problems: not known yet"]
     page.open("about:blank")
+    # Without a server, the page has logged its failed requests.
+    page.messages.clear()
 
 
 def test_large_network_can_be_navigated_group_by_group(page):

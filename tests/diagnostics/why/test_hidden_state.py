@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.diagnostics.fixes import filled
 from tests.diagnostics.test_catalogue import SET, faults, lab_with, pings, problems
 from tests.diagnostics.test_harmless_fixes import MIGRATION, why
 from tests.diagnostics.why.small_network import type_in
@@ -80,7 +81,7 @@ def test_vm_whose_port_has_another_mac_address_may_still_be_its_own_backend():
 def test_every_fix_for_a_misspelled_physical_network_corrects_the_name(commands, right):
     lab = lab_with(commands)
     fixes = [each["fix"] for each in (*problems(lab), *faults(lab, "node1"))]
-    assert len(fixes) == 3 and all(right in fix for fix in fixes), fixes
+    assert len(fixes) == 3 and all(right in filled(fix) for fix in fixes), fixes
 
 
 def test_gateway_that_no_registered_chassis_has_claimed_is_a_problem_but_not_in_a_preview():

@@ -97,7 +97,7 @@ def test_watched_line_follows_a_heartbeat():
         northbound, ServedDatabase(southbound.client, "OVN_Southbound", NodeSystem(net.nodes["node1"]).now)
     )
     net.wait(200)
-    assert any("nothing shows" in limit for limit in check(watched, line, True).not_examined)
+    assert any(limit.startswith("whether node") for limit in check(watched, line, True).not_examined)
     net.must("node1", CHECK_COMMAND)
     assert watched.follow(0)
     watched.follow_sessions()

@@ -76,15 +76,15 @@ def of_newer_release(fetch):
 def traced(network, source, target, traffic):
     """The tables that the request and the reply pass."""
     seen = []
-    sent = answering._sent
+    trace_paths = answering.trace_paths
 
     def record(question):
-        attempts = sent(question)
+        attempts = trace_paths(question)
         seen.extend(table for attempt in attempts for leg in attempt.legs for table in leg.tables if table.match)
         return attempts
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(answering, "_sent", record)
+        patch.setattr(answering, "trace_paths", record)
         decide(
             Question(network, find_end(network, source), find_end(network, target), kind_of(traffic_of([traffic])[0]))
         )
