@@ -37,8 +37,8 @@ class Rules:
         self._sets = {}
         self._switches = {}
         """The ovs-vswitchd instance that was running when each VM was plugged in, keyed by (host, VM)."""
-        self._created_ms = {}
-        """The time at which each port's Port_Binding row was inserted."""
+        self._announced_ms = {}
+        """The time at which the server sends each port's new Port_Binding row to the hosts."""
         self._unplugged_at = {}
         self._acknowledged = None
         self._has_lost_keys = False
@@ -166,7 +166,9 @@ class Rules:
             elif type(new) is nb.LogicalSwitchPort and old is not None and old.dynamic_addresses:
                 self.require("a port keeps its address", old.dynamic_addresses == new.dynamic_addresses, (old, new))
             elif type(new) is vswitch.Interface and _is_installed(new) and not _is_installed(old):
-                self._installed(host, new.name, int(new.external_ids["ovn-installed-ts"]))
+                # A report from before that time is about an earlier port of the same name.
+                if int(new.external_ids["ovn-installed-ts"]) >= self._announced_ms.get(new.name, 0):
+                    self._installed(host, new.name)
             elif type(old) is vswitch.Interface and new is None:
                 self._unplugged_at[host, old.name] = self.site.net.now
 
@@ -178,26 +180,25 @@ class Rules:
         )
 
     def _bound(self, old, new):
-        now_ms = int(1000 * self.site.net.now)
         if old is None:
-            self._created_ms[new.logical_port] = now_ms
+            delay_s = self.site.server_delay_s
+            sent_ms = 1000 * (self.site.net.now + delay_s)
+            # Time stamps have whole milliseconds. Only without a delay can a host claim the port within the same one.
+            self._announced_ms[new.logical_port] = sent_ms if delay_s else int(sent_ms)
         elif new.up and not old.up and new.chassis:
             host = self.site.central.sb.tables["Chassis"].rows[new.chassis].name
             # Skip the check if the VM was just unplugged: the host may have reported the port up before it learned of
             # that.
             known_at = self.site.net.now - self.site.server_delay_s - 2 * max(LATENCIES_S)
             if self._unplugged_at.get((host, new.logical_port), 0) < known_at:
-                self._installed(host, new.logical_port, now_ms)
+                self._installed(host, new.logical_port)
 
-    def _installed(self, host, vm, reported_ms):
+    def _installed(self, host, vm):
         """Check that a port reported as up or installed has its ACL's flows, if the ACL existed before the host could
         know of the port.
 
-        Reports about an earlier port of the same name are exempt. So are hosts whose ovs-vswitchd was restarted after
-        the VM was plugged in.
+        Hosts whose ovs-vswitchd was restarted after the VM was plugged in are exempt.
         """
-        if reported_ms < self._created_ms.get(vm, 0):
-            return
         node = self.site.net.nodes[host]
         guard = self._guarded.get(vm)
         port = next((row for row in node.sb.rows(sb.PortBinding).values() if row.logical_port == vm), None)
