@@ -25,6 +25,8 @@ from tests.work import lines_run
 pytestmark = pytest.mark.long
 
 ANSWERS = {command.name: command.answer for command in COMMANDS}
+MESSAGES_PER_READ = 500
+"""A socket delivers a limited number of bytes in one iteration, but the board's channel has no such limit."""
 
 
 class BusySwitch:
@@ -49,9 +51,10 @@ class BusySwitch:
         self.most = max(self.most, lines_run(iteration))
 
     def commit(self, rules):
-        self.board.ask(
-            *(of.BundleAdd(1, parse_rule(rule)) for rule in rules), of.BundleControl(1, of.BundleKind.COMMIT_REQUEST)
-        )
+        additions = [of.BundleAdd(1, parse_rule(rule)) for rule in rules]
+        for start in range(0, len(additions), MESSAGES_PER_READ):
+            self.board.ask(*additions[start : start + MESSAGES_PER_READ])
+        self.board.ask(of.BundleControl(1, of.BundleKind.COMMIT_REQUEST))
 
     def command(self, name, *words):
         output = ANSWERS[name](self.switch, list(words), self.board.now)
