@@ -148,6 +148,9 @@ def test_udp_clients_follow_a_replaced_backend(site, cloud, near):
     service = cloud.service(f"shop/{app}", app)
     paths = [(client, service.addresses[0], "udp/53") for client in (near.client, near.far_client, near.node)]
     paths.append((site.outside, near.node.addresses[0], service.udp_node_port))
+    # Linux never translates a UDP flow that has begun before ovnkube adds the node's NAT rule.
+    for path in paths:
+        site.reaches(*path, old)
     with contextlib.ExitStack() as stack:
         streams = [stack.enter_context(contextlib.closing(probes.Stream(*path, interval_s=0.2))) for path in paths]
         for stream in streams:
