@@ -20,6 +20,8 @@ from tests.histories.seeds import seeds
 pytestmark = pytest.mark.long
 
 
+@pytest.mark.essential
+@pytest.mark.sampled(step=6)
 @pytest.mark.parametrize("seed", seeds(6))
 def test_random_changes_and_faults_keep_the_invariants(seed):
     HISTORIES.check(seed)
