@@ -57,6 +57,7 @@ TRAFFIC = {
 }
 COMPILATION = "from an empty southbound until --wait=sb returns, s"
 MISS = "CPU for a later miss, µs"
+START = {"cpu": "Start (s of CPU)", "megabytes": "Memory (MB)"}
 TABLES = {
     "one-host": Table(
         "packets.py --rounds 1 --only one-host ebpf kernel python ovs-tso tcp udp connect ping",
@@ -137,18 +138,52 @@ TABLES = {
         },
         keeps_databases=True,
     ),
+    "gateway": Table(
+        "fleet.py --only gateway",
+        ("200", "12"),
+        "{column}|{row}",
+        DAEMONS,
+        {
+            "a gateway's start: ovn-controller, s": "Start of `ovn-controller` (s of CPU)",
+            "a gateway's start: ovs-vswitchd, s": "Start of the switch (s of CPU)",
+        },
+        keeps_databases=True,
+    ),
+    "bfd": Table(
+        "bfd.py",
+        ("500", "--seconds 1 10"),
+        "{column}|{row}",
+        DAEMONS,
+        {"share of a core, %": "500 BFD sessions (% of a core)"},
+    ),
     "controller": Table(
         "host.py --rounds 3",
         ("", "8 8 8 8"),
         "{column}|{row}",
         DAEMONS,
         {
-            "cpu": "Start (s of CPU)",
-            "megabytes": "Memory (MB)",
+            **START,
             "port|2": "Add a port (ms of CPU)",
             "port group|2": "Add a port to a port group (ms of CPU)",
             "policy less|2": "Delete a network policy (ms of CPU)",
         },
+        keeps_databases=True,
+    ),
+    "large-start": Table(
+        "host.py --server --switch --starts 1",
+        ("100", "8 8 8 8"),
+        "{column}|{row}",
+        DAEMONS,
+        START,
+        keeps_databases=True,
+    ),
+    "small-start": Table(
+        "host.py --server --switch --starts 1 --alone",
+        ("10 30 200 50", "8 8 8 8"),
+        "{column}|{row}",
+        DAEMONS,
+        START,
+        keeps_databases=True,
     ),
     "database": Table(
         "ovsdb.py",

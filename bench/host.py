@@ -2,7 +2,7 @@
 upstream's.
 
     python bench/host.py [--of NAME] [--only WORD] [--rounds N] [--starts N] [--json] [--switch] [--server] [--keep DIR]
-                         [NODES [PODS [SERVICES [POLICIES]]]]
+                         [--alone] [NODES [PODS [SERVICES [POLICIES]]]]
 
 Both get the same surroundings: pyovn's `ovn-central`, the chassis and port bindings of the other hosts, and a fake
 ovs-vswitchd that acknowledges every OpenFlow flow at once (with `--switch`, upstream's ovs-vswitchd with a dummy
@@ -11,7 +11,7 @@ change is timed from the northbound transaction until `hv_cfg` follows, as with 
 
 `--of` measures one ovn-controller (`ours` or `reference`), `--only` selects the kinds of change whose name contains
 WORD, and `--keep` saves the databases in a directory for the next run. `--starts` measures only the start, in N rounds
-in which the two take turns.
+in which the two take turns. `--alone` leaves out the other hosts' chassis, so that the host has no tunnels.
 """
 
 from __future__ import annotations
@@ -169,10 +169,7 @@ class Network:
         return time.perf_counter() - start
 
     def populate(self, shape: Shape) -> None:
-        """Add the other hosts' chassis and bind their pods.
-
-        Only the measured host gets a Chassis_Private row, so `hv_cfg` follows it alone.
-        """
+        """Add the other hosts' chassis and bind their pods."""
         select = {"op": "select", "table": "Port_Binding", "where": [], "columns": ["_uuid", "logical_port", "type"]}
         bindings = {
             row["logical_port"]: row["_uuid"] for row in transact(self.sb, "OVN_Southbound", [select])[0]["rows"]
@@ -191,17 +188,19 @@ class Network:
             where = {"op": "update", "table": "Port_Binding", "row": {"chassis": ["named-uuid", "c"], "up": True}}
             bound = [where | {"where": [["_uuid", "==", bindings[name]]]} for name in here]
             transact(self.sb, "OVN_Southbound", [operation_to_json(encap), operation_to_json(chassis), *bound])
-        transact(self.sb, "OVN_Southbound", [operation_to_json(Insert(sb.ChassisPrivate, {"name": HOST}))])
 
 
-def describe_network(path: Path, shape: Shape) -> None:
+def describe_network(path: Path, shape: Shape, *, is_alone: bool = False) -> None:
     """Create the cluster's northbound and southbound databases in a directory."""
     with folder(path) as node:
         network = Network(node)
         # Leave out the NB_Global row, which ovn-central has already created.
         network.describe([row for row in cluster(shape) if row.table is not nb.NBGlobal])
         network.follow("sb_cfg")
-        network.populate(shape)
+        if not is_alone:
+            network.populate(shape)
+        # Only the measured host gets a Chassis_Private row, so `hv_cfg` follows no other.
+        transact(network.sb, "OVN_Southbound", [operation_to_json(Insert(sb.ChassisPrivate, {"name": HOST}))])
 
 
 def host_rows(shape: Shape, remote: str) -> Iterator[Operation]:
@@ -363,9 +362,13 @@ def options() -> argparse.Namespace:
     parser.add_argument("--json", action="store_true")
     parser.add_argument("--switch", action="store_true")
     parser.add_argument("--server", action="store_true")
+    parser.add_argument("--alone", action="store_true")
     parser.add_argument("--keep", type=Path)
     parser.add_argument("shape", type=int, nargs="*")
-    return parser.parse_args()
+    asked = parser.parse_args()
+    if asked.json and asked.starts > 1:
+        parser.error("--json prints one round, so --starts must be 1")
+    return asked
 
 
 def main() -> None:
@@ -375,7 +378,7 @@ def main() -> None:
         kept = args.keep or Path(temporary)
         if not (kept / "ovnsb_db.db").exists():
             kept.mkdir(exist_ok=True)
-            describe_network(kept, shape)
+            describe_network(kept, shape, is_alone=args.alone)
         agents = {"ours": OURS} | (
             {"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {}
         )
@@ -384,7 +387,7 @@ def main() -> None:
             {name: measured(programs, kept, shape, args) for name, programs in agents.items()}
             for _ in range(args.starts or 1)
         ]
-    if args.starts:
+    if args.starts and not args.json:
         print_rounds(
             str(shape),
             {name: [[(key, value or 0) for key, value in each[name].items()] for each in rounds] for name in agents},
