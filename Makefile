@@ -127,6 +127,8 @@ soak: $(VENV)/.developing system  ## Run a cloud under faults for an hour, as ro
 test-previous: $(VENV)/.developing system  ## Compare with the previous release, as root
 	sh tests/clouds/soak/install.sh $(PREVIOUS)
 	PYOVN_PREVIOUS=$(PREVIOUS) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest tests/previous
+	PYOVN_EARLIER=$(CURDIR)/$(VENV)/release-$(PREVIOUS)/bin PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest \
+	    tests/integration/test_gateway_upgrade.py -k earlier_release
 
 # The Debian package, in dist/. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
 deb:  ## Build the Debian package
