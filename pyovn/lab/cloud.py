@@ -78,6 +78,10 @@ class Cloud(LabSite):
     def northbound(self) -> Database:
         """The present northbound database, which must only be read."""
 
+    def _has_northbound(self) -> bool:
+        """False while a network that is built node by node has no central node."""
+        return True
+
     # Looking things up
 
     @property
@@ -171,7 +175,8 @@ class Cloud(LabSite):
         no_switch = LabSwitch(self.northbound, "")
         if name in self.addresses:
             return Vm(self, name, name, no_switch, "", (parse_address(self.addresses[name]),), device=UPLINK)
-        addresses = self.switches[name].numbered(1) if name == OUTSIDE and name in self.switches else ()
+        switch = self.switches.get(name) if name == OUTSIDE and self._has_northbound() else None
+        addresses = () if switch is None else switch.numbered(1)
         return Vm(self, name, name, no_switch, "", addresses, device="eth0")
 
     def device(self, name: str) -> Guest:

@@ -88,9 +88,8 @@ class Network(Cloud):
 
     def sh(self, host: str, line: str) -> Outcome:
         """Run a command line on a host, or in a VM."""
-        if host not in self.nodes and host not in self.machines:
-            host = self.find(host).name
         if host not in self.nodes:
+            host = self.find(host).name
             self.prepare(host, line)
         host, line = self.where(host, line)
         if host in self.nodes and not self.nodes[host].running:
@@ -168,6 +167,9 @@ class Network(Cloud):
     def northbound(self) -> Database:
         return self._central().nb
 
+    def _has_northbound(self) -> bool:
+        return any(node.central is not None for node in self.nodes.values())
+
     def southbound(self) -> Database:
         """The present southbound database, which must only be read."""
         return self._central().sb
@@ -234,8 +236,7 @@ class Network(Cloud):
         self.plug(node, name, mac, [address], port=port)
         guest = self.nodes[node].devices.within(name)[0]
         if name not in self.shells():
-            has_northbound = self.nodes[self.hosts()[0]].central is not None
-            switch = self.switch_with(port) if has_northbound else LabSwitch(self.northbound, "")
+            switch = self.switch_with(port) if self._has_northbound() else LabSwitch(self.northbound, "")
             given = guest.stack.routing.addresses
             addresses = tuple(each.ip for each in given if not each.ip.is_link_local and not each.ip.is_unspecified)
             self.vms[name] = Vm(

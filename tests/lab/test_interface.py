@@ -71,3 +71,4 @@ def test_outside_machine_can_be_connected_before_there_is_a_central_node():
     net.node("node1", "192.168.0.1")
     net.connect_outside("172.16.0.1/24")
     assert "172.16.0.1/24" in net.must("outside", "ip addr show eth0")
+    assert net.find("outside").device == "eth0"
