@@ -36,7 +36,7 @@ _MAX_PRIORITY = 32767
 _ADDRESS = r"[0-9a-fA-F]*[.:][0-9a-fA-F.:/]*"
 _TIER = re.compile(r"reg8\[30\.\.31\] == (\d) && ")
 _CONNTRACK_HINT = re.compile(r"(?:reg8\[30\.\.31\] == \d && )?\(?reg0\[(?:7|8|9|10)\] == 1")
-_LOG = re.compile(r'log\((?:"(?:[^"\\]|\\.)*"|[^")])*\);')
+_LOG = re.compile(rf'log\((?:{STRING_LITERAL}|[^")])*\);')
 _VERDICTS = {"reg8[16] = 1": "allow", "reg8[17] = 1": "drop", "reg8[18] = 1": "reject"}
 _TO_PORT = re.compile(rf"outport == ({STRING_LITERAL})")
 _MULTICAST_FROM_PORT = re.compile(rf"eth\.mcast && inport == ({STRING_LITERAL})(?: &&.*)?")
@@ -53,8 +53,8 @@ _BY_AFFINITY = "reg9[6] == 1"
 _DNAT = re.compile(rf"ip[46]\.dst == ({_ADDRESS})"), re.compile(rf"(?:ct_dnat\w*\(|\bip[46]\.dst ?= ?)({_ADDRESS})")
 _SNAT = re.compile(rf"ip[46]\.src == ({_ADDRESS})"), re.compile(rf"(?:ct_snat\w*\(|\bip[46]\.src ?= ?)({_ADDRESS})")
 _NAT_TESTS = re.compile(
-    r'ip && ip[46]\.(?:src|dst) == \S+(?: && (?:in|out)port == "(?:[^"\\]|\\.)*")?(?: '
-    r'&& is_chassis_resident\("(?:[^"\\]|\\.)*"\))?'
+    rf"ip && ip[46]\.(?:src|dst) == \S+(?: && (?:in|out)port == {STRING_LITERAL})?"
+    rf"(?: && is_chassis_resident\({STRING_LITERAL}\))?"
     r"(?: && ip[46]\.(?:src|dst) == \$(?P<set>\S+))?(?: && \((?P<match>.*)\))?",
     re.DOTALL,
 )

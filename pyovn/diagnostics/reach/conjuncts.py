@@ -6,8 +6,9 @@ import re
 from functools import lru_cache
 
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
+from pyovn.logical.lexer import STRING_LITERAL
 
-_STRUCTURE = re.compile(r'"(?:[^"\\]|\\.)*"|[()]|&&|\|\||/[/*]')
+_STRUCTURE = re.compile(rf"{STRING_LITERAL}|[()]|&&|\|\||/[/*]")
 _FLAT = re.compile(r'[^"()|/]*(?:(?:/(?![/*])|"[^"\\&]*")[^"()|/]*)*')
 """Matches a text in which every `&&` is a top-level operator: it has no parentheses, `||`, comments or
 unusual strings.

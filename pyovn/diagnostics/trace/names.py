@@ -7,11 +7,12 @@ import re
 from pyovn.diagnostics.database.ports import Datapath
 from pyovn.diagnostics.trace.network import Network
 from pyovn.logical.actions.services import is_uuid
+from pyovn.logical.lexer import STRING_LITERAL, unquote
 
 SHORT = 6
 """The number of digits of a shortened uuid."""
 
-_QUOTED = re.compile(r'"([^"]*)"')
+_QUOTED = re.compile(STRING_LITERAL)
 
 
 class Names:
@@ -23,13 +24,14 @@ class Names:
 
     def friendly(self, text: str) -> str:
         """`text` with each quoted port name replaced by its friendly name, and each quoted UUID shortened."""
-        return _QUOTED.sub(lambda found: f'"{self._name(found[1])}"', text) if self._wanted and '"' in text else text
+        return _QUOTED.sub(lambda found: self._shown(found[0]), text) if self._wanted and '"' in text else text
 
     def datapath(self, datapath: Datapath) -> str:
         """The name of a datapath; without friendly names, the uuid of its northbound row."""
         return datapath.friendly or datapath.name if self._wanted else datapath.northbound
 
-    def _name(self, name: str) -> str:
+    def _shown(self, literal: str) -> str:
+        name = unquote(literal)
         if name and (port := self._network.port(name)) and port.friendly:
-            return port.friendly
-        return name[:SHORT] if is_uuid(name) else name
+            return f'"{port.friendly}"'
+        return f'"{name[:SHORT]}"' if is_uuid(name) else literal

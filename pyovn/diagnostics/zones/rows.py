@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 
 from pyovn.diagnostics.database.ports import named_datapath
 from pyovn.diagnostics.network.provenance import Provenance
-from pyovn.logical.lexer import quote
+from pyovn.logical.lexer import STRING_LITERAL, quote
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import Table, column_type, replaced
 from pyovn.schemas import nb, sb
@@ -40,7 +40,7 @@ _EXPRESSIONS: dict[type[Table], tuple[str, ...]] = {
     sb.LogicalFlow: ("match", "actions"),
     sb.PortBinding: ("nat_addresses",),
 }
-_NAME = re.compile(r'"(?:[^"\\]|\\.)*"|\$[A-Za-z_][\w.]*')
+_NAME = re.compile(rf"{STRING_LITERAL}|\$[A-Za-z_][\w.]*")
 """Matches a string or an address set in a match or in actions."""
 
 

@@ -52,4 +52,5 @@ def test_friendly_names_replace_uuids_and_long_port_names_in_the_trace() -> None
     network = Network(fetch_through(Recorded(), DATABASE))
     assert Names(network).friendly('outport = "longname";') == 'outport = "shorty";'
     assert Names(network).friendly('outport = "6f7b1f7a-1111-4222-8333-94445555aaaa";') == 'outport = "6f7b1f";'
+    assert Names(network).friendly(r'outport == {"a\"b", "longname"}') == r'outport == {"a\"b", "shorty"}'
     assert Names(network, wanted=False).friendly('outport = "longname";') == 'outport = "longname";'
