@@ -32,6 +32,14 @@ from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
 
 
+def lacks_carrier(interface: vswitch.Interface) -> bool:
+    """Whether a VM's link is known to be down.
+
+    Open vSwitch reports an internal port as down once its device has moved into another network namespace.
+    """
+    return interface.link_state == "down" and interface.type != "internal"
+
+
 def devices(node: Node) -> Iterator[Finding]:
     """Check that the device of each VM exists, is up, is on the integration bridge, and has its port's MAC address."""
     for port, row in node.plugged.items():
@@ -54,7 +62,7 @@ def devices(node: Node) -> Iterator[Finding]:
                 command("ip", "link", "set", name, "up"),
                 port,
             )
-        elif row.type != "internal" and row.link_state == "down":
+        elif lacks_carrier(row):
             fix = with_blanks("ip link set DEVICE up  # in the VM or container", "DEVICE")
             yield Finding(f"the device {name} of {port} is down", "it has no carrier", fix, port)
     usable: dict[str, list[str]] = {}

@@ -8,6 +8,7 @@ from contextlib import closing, suppress
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.doctor.guests import tunneled_guests
 from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.ports import lacks_carrier
 from pyovn.diagnostics.doctor.probe_host import NodeProbeHost
 from pyovn.diagnostics.doctor.system import THIS_HOST, CannotCheck, Finding, finding_from
 from pyovn.diagnostics.doctor.tunnel_faults import UDP_PORTS, absent_peer, narrow_path, remote_of
@@ -46,7 +47,7 @@ def _senders(node: Node) -> list[str]:
     by_switch: dict[str, list[str]] = {}
     for row in sorted(node.bound_ports, key=lambda row: row.logical_port):
         interface = node.plugged.get(row.logical_port)
-        if interface and interface.link_state != "down" and row.datapath not in node.localnets:
+        if interface and not lacks_carrier(interface) and row.datapath not in node.localnets:
             by_switch.setdefault(row.datapath, []).append(row.logical_port)
     ranked = [(rank, name) for names in by_switch.values() for rank, name in enumerate(names)]
     return [name for _, name in sorted(ranked)[:MAX_VMS]]
