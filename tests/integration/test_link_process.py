@@ -38,9 +38,22 @@ def stall(number, frame):
         else:
             libc.flock(file.fileno(), fcntl.LOCK_EX)
 
+def stall_after_next_report(number, frame):
+    from pyovn.vswitch.host.link_worker import LinkWorker
+    apply = LinkWorker._apply
+
+    def apply_and_stall(*arguments):
+        LinkWorker._apply = apply
+        apply(*arguments)
+        stall(number, frame)
+
+    LinkWorker._apply = apply_and_stall
+
 signal.signal(signal.SIGUSR1, stall)
 signal.signal(signal.SIGUSR2, stall)
+signal.signal(signal.SIGRTMIN, stall_after_next_report)
 """
+STALL_SIGNALS = {"spins": signal.SIGUSR1, "blocks": signal.SIGUSR2, "blocks after a report": signal.SIGRTMIN}
 
 
 @pytest.fixture(params=PROVIDERS)
@@ -136,7 +149,7 @@ def stalled(veths, how="blocks"):
         libc.pthread_spin_init(lock, 1)
         libc.pthread_spin_lock(lock)
         fcntl.flock(file, fcntl.LOCK_EX)
-        os.kill(switch_pid(veths), signal.SIGUSR1 if how == "spins" else signal.SIGUSR2)
+        os.kill(switch_pid(veths), STALL_SIGNALS[how])
         try:
             eventually(reached.exists)
             yield
@@ -238,10 +251,12 @@ def test_stalled_switch_answers_its_peers(pair):
 def test_sessions_end_while_the_switch_is_stalled_for_too_long_stopped_or_dead(pair):
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:stall-limit=2")
     time.sleep(1)
-    with stalled(pair):
-        eventually(lambda: working(pair, "b") == (0, 0))
-    wait_until_up(pair)
-    assert "BFD and LACP were suspended" in log_of(pair, "a")
+    for how in ("blocks", "blocks after a report"):
+        earlier_log = log_of(pair, "a")
+        with stalled(pair, how):
+            eventually(lambda: working(pair, "b") == (0, 0))
+        wait_until_up(pair)
+        assert "BFD and LACP were suspended" in log_of(pair, "a").removeprefix(earlier_log), how
 
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:stall-limit=3600")
     time.sleep(1)

@@ -93,6 +93,8 @@ class _Child:
     """The time by which the next report must arrive."""
     reported_at: float | None = None
     """The time of the last report, until it is answered."""
+    waits_since: float = NEVER
+    """The time of the oldest unanswered report, once the process has the sessions."""
     passed_until: float = 0.0
     """The time until which all packets that have arrived are served."""
     catching_up: Steps | None = None
@@ -181,6 +183,14 @@ class LinkWorker:
             child.channel.send(Progress(child.reported_at, self._liveness.stall_limit_s, child.passed_until))
             child.reported_at, child.deadline = None, self._loop.now() + HANG_LIMIT_S
         self._flush()
+        self._log_late_answer(child)
+
+    def _log_late_answer(self, child: _Child) -> None:
+        """The process suspends its sessions while a report has waited too long for the answer that `turn` sends."""
+        waited_s = self._loop.now() - child.waits_since
+        child.waits_since = NEVER
+        if waited_s >= self._liveness.stall_limit_s:
+            log.warning("BFD and LACP were suspended, because the main loop made no progress for %d s", waited_s)
 
     def _catch_up(self, child: _Child) -> Steps:
         """Advance `passed_until` to the present time, once the packets that wait now have been served.
@@ -315,14 +325,14 @@ class LinkWorker:
         reports = [message for message in messages if isinstance(message, Report)]
         for report in reports:
             child.reported_at = report.at
+            if self._liveness.outbox is not None:
+                child.waits_since = min(child.waits_since, report.at)
             child.deadline = NEVER
             self._apply(child, report, self._loop.now())
         return any(report.is_complete for report in reports)
 
     def _apply(self, child: _Child, report: Report, now: float) -> None:
         ofproto = self._switch.ofproto
-        if self._liveness.outbox is not None and now >= report.at + self._liveness.stall_limit_s:
-            log.warning("BFD and LACP were suspended, because the main loop made no progress for %d s", now - report.at)
         liveness.take_report(self._liveness, report.states, report.transitions)
         for name, traffic in report.traffic.items():
             if name in ofproto.ingress_ports:
