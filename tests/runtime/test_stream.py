@@ -54,7 +54,9 @@ class Acceptor:
         """Connect to the listener; returns the client's stream and user, and then the server's."""
         receiver = Receiver()
         stream = open_stream(self.loop, parse_remote(remote), remote, receiver)
-        assert self.loop.run(until=lambda: bool(self.accepted) and receiver.up, timeout_s=120)
+        self.loop.run(until=lambda: bool(self.accepted) and receiver.up, timeout_s=120)
+        assert receiver.up, receiver.reason
+        assert self.accepted, "the client has connected, but not to this listener"
         return stream, receiver, *self.accepted.pop()
 
 
@@ -176,8 +178,14 @@ def known_by(monkeypatch, *addresses):
 
 def test_connect_tries_each_address_of_a_hostname(loop, monkeypatch):
     known_by(monkeypatch, "::1", "127.0.0.9", "127.0.0.1")
-    acceptor = Acceptor(loop, "ptcp:0:127.0.0.1")
-    _, receiver, _, _ = acceptor.connect(f"tcp:central.example:{acceptor.listener.port}")
+    # The first two addresses must refuse the connection, so choose a port that is free on every address.
+    with socket.socket(socket.AF_INET6) as holder:
+        holder.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("::", 0))
+        port = holder.getsockname()[1]
+        acceptor = Acceptor(loop, f"ptcp:{port}:127.0.0.1")
+        _, receiver, _, _ = acceptor.connect(f"tcp:central.example:{port}")
     assert receiver.up and receiver.reason is None
 
 
