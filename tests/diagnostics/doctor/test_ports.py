@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from pyovn.diagnostics.doctor import port_config, ports
+from pyovn.diagnostics.doctor import port_config, ports, tunnel_probes
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.probes import path_mtus
 from pyovn.diagnostics.doctor.report import result_of
@@ -134,6 +134,15 @@ def test_mac_address_is_a_fault_only_if_the_switch_cannot_deliver_to_it(name):
     assert [each.problem for each in ports.devices(node)] == [
         f"vm has the MAC address {RIGHT}, but its VM has {WRONG}"
     ] * is_fault
+
+
+@pytest.mark.parametrize(("kind", "senders"), [("internal", ["vm"]), ("", [])])
+def test_port_whose_link_is_reported_down_sends_probes_only_if_it_is_internal(kind, senders):
+    binding = {"logical_port": "vm", "type": "", "chassis": "here", "datapath": "web"}
+    interface = {"name": "dev", "type": kind, "error": [], "link_state": "down", "external_ids": {"iface-id": "vm"}}
+    node = node_with({"Port_Binding": [binding]}, bridges={"br-int": [interface]}, localnets={})
+    node.bound_ports = node.bindings("chassis", ["here"])
+    assert tunnel_probes._senders(node) == senders
 
 
 def test_fix_for_a_wrong_mac_address_also_changes_the_port_security():
