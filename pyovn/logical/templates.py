@@ -5,7 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-_TEMPLATE = re.compile(r'"[^"]*"|\^([A-Za-z_][\w.]*)')
+from pyovn.logical.lexer import STRING_LITERAL
+
+_TEMPLATE = re.compile(rf"{STRING_LITERAL}|\^([A-Za-z_][\w.]*)")
 
 
 def expand_templates(text: str, variables: Mapping[str, str]) -> str:

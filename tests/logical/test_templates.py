@@ -13,6 +13,7 @@ CASES = [
     ("ip4.dst == ^vip && tcp.dst == ^port", "ip4.dst == 10.0.0.9 && tcp.dst == 80"),
     ("ct_lb_mark(backends=^backends);", "ct_lb_mark(backends=10.0.0.2:80,10.0.0.3:80);"),
     ('log(name="^vip", verdict=drop);', 'log(name="^vip", verdict=drop);'),
+    (r'inport == "a\"^vip" && tcp.dst == ^port', r'inport == "a\"^vip" && tcp.dst == 80'),
     ("ip4.dst == ^nosuch", "ip4.dst == ^nosuch"),
 ]
 VARIABLES = {"vip": "10.0.0.9", "port": "80", "backends": "10.0.0.2:80,10.0.0.3:80"}

@@ -33,6 +33,7 @@ from pyovn.controller.pinctrl.request import enter
 from pyovn.controller.pinctrl.timers import Timers
 from pyovn.controller.tables import LogicalFlag
 from pyovn.core.number import whole_number
+from pyovn.logical.lexer import STRING_LITERAL, unquote
 from pyovn.openflow.message import PacketOut
 from pyovn.packet.address import format_ipv4, format_ipv6, format_mac
 from pyovn.packet.address_list import parse_address_list
@@ -53,7 +54,7 @@ RARP = 0x8035
 REQUEST = 1
 REVERSE_REQUEST = 3
 BROADCAST = b"\xff" * 6
-RESIDENT = re.compile(r'is_chassis_resident\("([^"]*)"\)')
+RESIDENT = re.compile(rf"is_chassis_resident\(({STRING_LITERAL})\)")
 
 
 class Garp(NamedTuple):
@@ -177,7 +178,7 @@ def _translated(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresse
         return
     for text in row.nat_addresses:
         named = RESIDENT.search(text)
-        resident = port_ref(db, named[1]) if named else row.uuid
+        resident = port_ref(db, unquote(named[1])) if named else row.uuid
         addresses = parse_addresses(RESIDENT.sub("", text))
         at_home = resident is not None and (row.type == L3GATEWAY if named is None else is_active(db, resident))
         if addresses and resident and at_home:

@@ -7,7 +7,7 @@ import re
 from pyovn.diagnostics.database.ports import Datapath
 from pyovn.diagnostics.trace.network import Network
 from pyovn.logical.actions.services import is_uuid
-from pyovn.logical.lexer import STRING_LITERAL, unquote
+from pyovn.logical.lexer import STRING_LITERAL, quote, unquote
 
 SHORT = 6
 """The number of digits of a shortened uuid."""
@@ -33,5 +33,5 @@ class Names:
     def _shown(self, literal: str) -> str:
         name = unquote(literal)
         if name and (port := self._network.port(name)) and port.friendly:
-            return f'"{port.friendly}"'
-        return f'"{name[:SHORT]}"' if is_uuid(name) else literal
+            return quote(port.friendly)
+        return quote(name[:SHORT]) if is_uuid(name) else literal

@@ -94,6 +94,15 @@ def test_router_without_an_ipv4_address_sends_rarps_and_neighbor_advertisements(
     check(db, {(2, MAC, None), (2, MAC, 0xFD00 << 112 | 1)})
 
 
+def test_gateway_port_with_a_quote_in_its_name_announces_its_addresses() -> None:
+    db = physical()
+    gateway = {"type": "chassisredirect", "datapath": SWITCH, "tunnel_key": 3, "ha_chassis_group": uuid(0x60)}
+    feed(db, sb.PortBinding, GATEWAY, logical_port='cr-"a"', **gateway)
+    nat = (r'00:00:20:20:12:13 172.24.4.1 is_chassis_resident("cr-\"a\"")',)
+    feed(db, sb.PortBinding, PATCH, logical_port="sw-r", type="patch", datapath=SWITCH, tunnel_key=2, nat_addresses=nat)
+    check(db, {(2, MAC, IP)})
+
+
 def test_addresses_of_a_gateway_port_on_another_chassis_are_not_announced() -> None:
     db = physical()
     feed(db, sb.HAChassis, uuid(0x61), chassis=uuid(0x99), priority=1)

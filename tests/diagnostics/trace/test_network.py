@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from pyovn.cli.trace import DATABASE
@@ -54,3 +56,10 @@ def test_friendly_names_replace_uuids_and_long_port_names_in_the_trace() -> None
     assert Names(network).friendly('outport = "6f7b1f7a-1111-4222-8333-94445555aaaa";') == 'outport = "6f7b1f";'
     assert Names(network).friendly(r'outport == {"a\"b", "longname"}') == r'outport == {"a\"b", "shorty"}'
     assert Names(network, wanted=False).friendly('outport = "longname";') == 'outport = "longname";'
+
+
+def test_quote_in_a_friendly_name_is_escaped() -> None:
+    database = Recorded()
+    database.tables = json.loads(json.dumps(database.tables).replace('"shorty"', r'"a\"b"'))
+    names = Names(Network(fetch_through(database, DATABASE)))
+    assert names.friendly('outport = "longname";') == r'outport = "a\"b";'
