@@ -3,10 +3,13 @@
 Each node has 30 pods, 1,000 services, and address sets with the pods of 100 namespaces. Only three nodes are compiled.
 The others are copies of the third with their own names, addresses and UUIDs, and their southbound files, which no
 question may read, are hard links.
+
+With `--small`, each node has only 11 pods. All nodes are then compiled, which takes minutes, so that `pyovn problems`
+can read every file.
 """
 
+import argparse
 import re
-import sys
 from pathlib import Path
 
 import msgspec
@@ -16,16 +19,21 @@ from tests.diagnostics.zones.nodes import node_files, write
 
 NODES = range(1, 251)
 PODS = range(10, 39)
+SMALL_PODS = PODS[:10]
 SERVICES = range(1000)
 NAMESPACES = range(100)
 
 
-def _commands(me):
-    for pod in PODS:
+def _pod_commands(me, pods):
+    for pod in pods:
         name = f"shop_pod{me}-{pod}"
         address = f"'0a:58:0a:f4:{me:02x}:{pod:02x} 10.244.{me}.{pod}'"
         yield f"lsp-add n{me} {name} -- lsp-set-addresses {name} {address} -- lsp-set-port-security {name} {address}"
         yield f"set Logical_Switch_Port {name} external_ids:namespace=shop external_ids:pod=true"
+
+
+def _commands(me):
+    yield from _pod_commands(me, PODS)
     for number in SERVICES:
         backends = ",".join(f"10.244.{(number + step) % 250 + 1}.10:80" for step in range(3))
         name = f"Service_shop/web{number}_TCP_cluster"
@@ -42,7 +50,12 @@ def _renumbered(data, me):
     return b"".join(encode(msgspec.Raw(line)) for line in text.splitlines() if line.startswith(b"{"))
 
 
-def main(directory):
+def write_small(directory):
+    for me in NODES:
+        write(directory, me, node_files(me, NODES, _pod_commands(me, SMALL_PODS)))
+
+
+def write_large(directory):
     for me in NODES[:3]:
         write(directory, me, files := node_files(me, NODES, _commands(me)))
     for me in NODES[3:]:
@@ -50,5 +63,16 @@ def main(directory):
         (directory / f"ovnkube-node-x{me}_sbdb").hardlink_to(directory / "ovnkube-node-x3_sbdb")
 
 
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("directory", type=Path)
+    parser.add_argument("--small", action="store_true")
+    options = parser.parse_args()
+    if options.small:
+        write_small(options.directory)
+    else:
+        write_large(options.directory)
+
+
 if __name__ == "__main__":
-    main(Path(sys.argv[1]))
+    main()
