@@ -170,13 +170,16 @@ def own_namespace():
 
 @pytest.fixture
 def reserved_port():
-    """A TCP port of 127.0.0.1 on which nothing listens.
+    """A TCP port on which nothing listens, at any local address.
 
     A server can bind it, but the kernel does not hand it out as an ephemeral port.
     """
-    with socket.socket() as holder:
+    family = socket.AF_INET6 if socket.has_dualstack_ipv6() else socket.AF_INET
+    with socket.socket(family) as holder:
+        if family == socket.AF_INET6:
+            holder.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(("127.0.0.1", 0))
+        holder.bind(("", 0))
         yield holder.getsockname()[1]
 
 

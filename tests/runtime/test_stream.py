@@ -176,16 +176,10 @@ def known_by(monkeypatch, *addresses):
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: found)
 
 
-def test_connect_tries_each_address_of_a_hostname(loop, monkeypatch):
+def test_connect_tries_each_address_of_a_hostname(loop, monkeypatch, reserved_port):
     known_by(monkeypatch, "::1", "127.0.0.9", "127.0.0.1")
-    # The first two addresses must refuse the connection, so choose a port that is free on every address.
-    with socket.socket(socket.AF_INET6) as holder:
-        holder.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(("::", 0))
-        port = holder.getsockname()[1]
-        acceptor = Acceptor(loop, f"ptcp:{port}:127.0.0.1")
-        _, receiver, _, _ = acceptor.connect(f"tcp:central.example:{port}")
+    acceptor = Acceptor(loop, f"ptcp:{reserved_port}:127.0.0.1")
+    _, receiver, _, _ = acceptor.connect(f"tcp:central.example:{reserved_port}")
     assert receiver.up and receiver.reason is None
 
 
