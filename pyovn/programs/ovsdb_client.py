@@ -95,13 +95,16 @@ def _run(arguments: Sequence[str], env: Mapping[str, str], daemon: Daemon) -> No
 def _carry_out(name: str, remote: str, options: Options, daemon: Daemon) -> None:
     client = _connect(remote, options)
 
+    def ready() -> None:
+        complete(daemon)
+
     def stay(notify: OnNotification, asked: Asked) -> None:
         # For `lock` and `steal`, a lost connection is not an error: the lock is normally held until the server exits.
         with contextlib.suppress(ConnectError) if name in ("lock", "steal") else contextlib.nullcontext():
-            follow(client, NAME, notify, asked)
+            follow(client, NAME, notify, asked, unixctl=options.last("unixctl", ""), ready=ready)
 
     try:
-        carry_out(options, remote, client, ClientConsole(_write, _read, wall_s, lambda: complete(daemon), stay))
+        carry_out(options, remote, client, ClientConsole(_write, _read, wall_s, ready, stay))
     except CallError as error:
         raise refusal(name, error.error) from None
     except ConnectError as error:

@@ -8,13 +8,14 @@ import json
 import re
 import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import IO
 
 import pytest
 
 from pyovn.ovsdb.row import schema_of
+from pyovn.programs.client.blocking import connect
 from pyovn.schemas import nb
 from tests.ovsdb.reference import program
 from tests.runtime.processes import Place, command
@@ -162,6 +163,24 @@ def test_client_is_notified_of_a_stolen_lock(place: Place) -> None:
         with running(place, "steal", server, "l") as thief:
             assert thief.readline() == '{"locked":true}\n'
             assert [holder.readline() for _ in range(2)] == ["stolen\n", '["l"]\n']
+
+
+@pytest.mark.parametrize("words", [["monitor", "Logical_Switch"], ["lock", "unix:db.sock", "detached"]])
+def test_detached_client_listens_on_the_control_socket_that_unixctl_names(place, words):
+    name = f"{words[0]}.ctl"
+    line = [*command("ovsdb-client"), "--detach", f"--unixctl={name}", *words]
+    subprocess.run(line, env=place.env, cwd=place.folder, stdout=subprocess.DEVNULL, timeout=PATIENCE_S, check=True)
+    with closing(connect(f"unix:{place.folder}/{name}")) as control:
+        assert control.call("exit", [], PATIENCE_S) == ""
+
+
+def test_detached_client_warns_if_it_cannot_create_the_socket_that_unixctl_names(place, tmp_path):
+    line = [*command("ovsdb-client"), "--detach", "--unixctl=missing/client.ctl", "monitor", "Logical_Switch"]
+    output = tmp_path / "output"
+    with output.open("w") as file:
+        # The client ends when the fixture stops its server.
+        subprocess.run(line, env=place.env, stdout=file, stderr=file, timeout=PATIENCE_S, check=True)
+    assert "missing/client.ctl: could not initialize control socket" in output.read_text()
 
 
 @pytest.mark.long

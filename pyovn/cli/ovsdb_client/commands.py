@@ -195,8 +195,9 @@ def _lock(method: str) -> Run:
     def call(job: Job) -> None:
         job.request_db_change_notifications()
         job.console.write(json_text(job.client.call(method, [job.words[0]])) + "\n")
-        job.console.ready()
-        if method != "unlock":
+        if method == "unlock":
+            job.console.ready()
+        else:
             job.console.follow(partial(_print_notification, job), {"unlock": (lambda words: _unlock(job, words[0]), 1)})
 
     return call

@@ -60,7 +60,10 @@ class ClientConsole:
     ready: Callable[[], None]
     """Signals that start-up is complete, so that the parent process of a detached client can exit."""
     follow: Callable[[OnNotification, Asked], None]
-    """Delivers notifications to a callback, and serves the given management commands, until the process ends."""
+    """Delivers notifications to a callback, and serves the given management commands, until the process ends.
+
+    It calls `ready` as soon as it accepts these commands.
+    """
 
 
 @dataclass(frozen=True, slots=True)

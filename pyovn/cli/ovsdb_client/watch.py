@@ -65,7 +65,6 @@ def _watch(job: Job, method: str, words: list[str], where: list[Any] | None, mor
         job.console.write(f"found: {'true' if result[0] else 'false'}, last_id: {result[1]}\n")
         result = result[2]
     _show(job, types, result, "initial")
-    job.console.ready()
     _stay(job, types, apart=bool(result) or method == "monitor_cond_since")
 
 

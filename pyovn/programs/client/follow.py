@@ -4,6 +4,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import signal
 import time
@@ -36,12 +37,20 @@ def pause(seconds: float) -> None:
     time.sleep(seconds)
 
 
-def follow(client: BlockingClient, program: str, notify: OnNotification, asked: Mapping[str, tuple[Ask, int]]) -> None:
+def follow(
+    client: BlockingClient,
+    program: str,
+    notify: OnNotification,
+    asked: Mapping[str, tuple[Ask, int]],
+    *,
+    unixctl: str,
+    ready: Callable[[], None],
+) -> None:
     """Call `notify` for every notification, until the server disconnects (`ConnectError`) or a signal or `exit` ends
     the program.
 
     `asked` has further management commands, each with its number of arguments. Notifications that a command causes are
-    handled at once.
+    handled at once. `unixctl` is the value of `--unixctl`, and `ready` is called once the control socket exists.
     """
     loop = Loop()
     commands = Commands()
@@ -70,8 +79,9 @@ def follow(client: BlockingClient, program: str, notify: OnNotification, asked: 
     commands.register("exit", leave)
     for name, (ask, words) in asked.items():
         commands.register(name, carry_out(ask), min_args=words, max_args=words)
-    close = _offer(loop, commands, program)
+    close = _offer(loop, commands, program, unixctl)
     try:
+        ready()
         listen()
         loop.catch_signals()
         loop.watch_read(client.fileno(), listen)
@@ -84,12 +94,19 @@ def follow(client: BlockingClient, program: str, notify: OnNotification, asked: 
         raise Killed(loop.stopped_by)
 
 
-def _offer(loop: Loop, commands: Commands, program: str) -> Callable[[], None]:
-    """Serve the commands on a control socket if the run directory exists; returns a function that removes it."""
-    rundir = ovs_paths(os.environ).rundir
+def _offer(loop: Loop, commands: Commands, program: str, unixctl: str) -> Callable[[], None]:
+    """Serve the commands on a control socket, if possible; returns a function that removes it."""
+    # The path must stay valid after a detached client has changed its directory.
+    rundir = os.path.abspath(ovs_paths(os.environ).rundir)
+    file = socket_file(rundir, program, unixctl)
+    if not file:
+        return lambda: None
     try:
-        service, listener = serve_commands(Network(loop, rundir), commands, socket_file(rundir, program, ""))
-    except RemoteError:
+        service, listener = serve_commands(Network(loop, rundir), commands, file)
+    except RemoteError as error:
+        # Most users cannot write to the run directory, so warn only those who asked for a socket.
+        if unixctl:
+            logging.getLogger("unixctl").warning("%s: could not initialize control socket (%s)", file, error)
         return lambda: None
     loop.add(service)
     return listener.close
