@@ -97,7 +97,7 @@ def help_text(program: Program, env: Mapping[str, str]) -> str:
     lines.append(f"\nOptions (default database: {remote}):\n")
     known = global_options(program)
     letters = {name: letter for letter, name in SHORT.items()}
-    for name in [name for name in GLOBAL_HELP if name in known]:
+    for name in [name for name in GLOBAL_HELP if name in known and name not in program.unsupported]:
         front = f"  -{letters[name]}, --{name}" if name in letters else f"  --{name}"
         lines.append(f"{front + ('=ARG' if known[name] else ''):<{INDENT}}{GLOBAL_HELP[name]}\n")
     return "".join(lines)
