@@ -50,3 +50,8 @@ def test_demo_shows_unexpected_output_below_its_section(monkeypatch, capsys):
 @pytest.mark.parametrize(("words", "status"), [(["--help"], 0), (["--fast"], 2)])
 def test_demo_exits_with_0_for_help_and_with_2_for_an_unknown_option(words, status):
     assert demo.main(words) == status
+
+
+def test_demo_names_the_unknown_option_after_a_known_one(capsys):
+    assert demo.main(["--verbose", "--fast"]) == 2
+    assert capsys.readouterr().err == "pyovn demo: --fast: unknown option; --help lists them\n"

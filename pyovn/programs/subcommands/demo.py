@@ -44,8 +44,9 @@ def main(words: Sequence[str]) -> int:
     if set(words) & {"-h", "--help"}:
         sys.stdout.write(USAGE)
         return 0
-    if set(words) - {"-v", "--verbose"}:
-        sys.stderr.write(f"pyovn demo: {words[0]}: unknown option; --help lists them\n")
+    unknown = [word for word in words if word not in ("-v", "--verbose")]
+    if unknown:
+        sys.stderr.write(f"pyovn demo: {unknown[0]}: unknown option; --help lists them\n")
         return 2
     prepare()
     try:
