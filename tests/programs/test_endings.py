@@ -117,7 +117,11 @@ def test_output_that_cannot_be_written_has_the_status_of_unknown(redirection):
 
 def test_option_shows_the_traceback():
     status, text = failing_pyovn("TypeError('bad')", "--traceback", "why")
-    assert status == 2 and text.startswith("Traceback") and text.endswith("in fail\nTypeError: bad\n")
+    assert status == 2
+    assert text.startswith("Traceback")
+    # From Python 3.13 on, the line of source code follows the function's name.
+    assert "in fail\n" in text
+    assert text.endswith("\nTypeError: bad\n")
 
 
 @pytest.mark.parametrize(
