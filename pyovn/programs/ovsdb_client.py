@@ -81,18 +81,19 @@ def _run(arguments: Sequence[str], env: Mapping[str, str], daemon: Daemon) -> No
             raise CommandError(f"value {timeout} on -t or --timeout is invalid")
         end_after(int(timeout))
     name, remote, _ = command_of(options, default_ovs_db(env))
-    _become(daemon, options, env)
+    log = vlog.start_log(NAME)
+    _become(daemon, log, options, env)
     while name == "wait" and "replay" not in options and "record" not in options:
         # Retry, because the server may not be running yet, or may restart.
         with contextlib.suppress(_Unreachable, ConnectError):
-            _carry_out(name, remote, options, daemon)
+            _carry_out(name, remote, options, daemon, log)
             return
         complete(daemon)
         pause(RETRY_S)
-    _carry_out(name, remote, options, daemon)
+    _carry_out(name, remote, options, daemon, log)
 
 
-def _carry_out(name: str, remote: str, options: Options, daemon: Daemon) -> None:
+def _carry_out(name: str, remote: str, options: Options, daemon: Daemon, log: vlog.Log) -> None:
     client = _connect(remote, options)
 
     def ready() -> None:
@@ -101,7 +102,7 @@ def _carry_out(name: str, remote: str, options: Options, daemon: Daemon) -> None
     def stay(notify: OnNotification, asked: Asked) -> None:
         # For `lock` and `steal`, a lost connection is not an error: the lock is normally held until the server exits.
         with contextlib.suppress(ConnectError) if name in ("lock", "steal") else contextlib.nullcontext():
-            follow(client, NAME, notify, asked, unixctl=options.last("unixctl", ""), ready=ready)
+            follow(client, NAME, notify, asked, log=log, unixctl=options.last("unixctl", ""), ready=ready)
 
     try:
         carry_out(options, remote, client, ClientConsole(_write, _read, wall_s, ready, stay))
@@ -132,9 +133,8 @@ def _read(name: str) -> bytes:
         return file.read()
 
 
-def _become(daemon: Daemon, options: Options, env: Mapping[str, str]) -> None:
+def _become(daemon: Daemon, log: vlog.Log, options: Options, env: Mapping[str, str]) -> None:
     """Set up logging and detach as the options say; output still goes to the original streams."""
-    log = vlog.start_log(NAME)
     vlog.set_levels(log, "console:warn")
     paths = paths_of(NAME, env)
     configure_log(log, options, paths)

@@ -15,7 +15,7 @@ from typing import IO
 import pytest
 
 from pyovn.ovsdb.row import schema_of
-from pyovn.programs.client.blocking import connect
+from pyovn.programs.client.blocking import CallError, connect
 from pyovn.schemas import nb
 from tests.ovsdb.reference import program
 from tests.runtime.processes import Place, command
@@ -165,13 +165,46 @@ def test_client_is_notified_of_a_stolen_lock(place: Place) -> None:
             assert [holder.readline() for _ in range(2)] == ["stolen\n", '["l"]\n']
 
 
-@pytest.mark.parametrize("words", [["monitor", "Logical_Switch"], ["lock", "unix:db.sock", "detached"]])
-def test_detached_client_listens_on_the_control_socket_that_unixctl_names(place, words):
-    name = f"{words[0]}.ctl"
-    line = [*command("ovsdb-client"), "--detach", f"--unixctl={name}", *words]
-    subprocess.run(line, env=place.env, cwd=place.folder, stdout=subprocess.DEVNULL, timeout=PATIENCE_S, check=True)
-    with closing(connect(f"unix:{place.folder}/{name}")) as control:
-        assert control.call("exit", [], PATIENCE_S) == ""
+@contextmanager
+def detached(place, directory, *words):
+    """Run a detached client that writes to `directory`/output; yields a function that sends a management command."""
+    socket = directory / "client.ctl"
+    line = [*command("ovsdb-client"), "--detach", f"--unixctl={socket}", *words]
+    with (directory / "output").open("w") as file:
+        subprocess.run(line, env=place.env, stdout=file, stderr=file, timeout=PATIENCE_S, check=True)
+    with closing(connect(f"unix:{socket}")) as control:
+        try:
+            yield lambda name, *arguments: control.call(name, list(arguments), PATIENCE_S)
+        finally:
+            control.call("exit", [], PATIENCE_S)
+
+
+def test_detached_client_has_the_common_management_commands(place, tmp_path):
+    with detached(place, tmp_path, "monitor", "Logical_Switch") as ask:
+        assert "ovsdb-client/block" in ask("list-commands")
+        assert ask("version").startswith("ovsdb-client (Open vSwitch)")
+        assert "console" in ask("vlog/list")
+
+
+@pytest.mark.parametrize("method", ["lock", "steal"])
+def test_detached_client_takes_a_lock_again_after_unlock(place, tmp_path, method):
+    name = f"again_by_{method}"
+    with detached(place, tmp_path, "lock", f"unix:{place.folder}/db.sock", name) as ask:
+        ask("unlock", name)
+        ask(method, name)
+    assert (tmp_path / "output").read_text().split() == ['{"locked":true}', "{}", '{"locked":true}']
+
+
+@pytest.mark.parametrize(
+    ("table", "conditions", "message"),
+    [("Logical_Switch", "{}", "a JSON array was expected"), ("Missing", "[]", "server returned error")],
+)
+def test_invalid_condition_change_is_refused_without_a_traceback(place, tmp_path, table, conditions, message):
+    with detached(place, tmp_path, "monitor-cond", "[]", "Logical_Switch") as ask:
+        with pytest.raises(CallError) as refused:
+            ask("ovsdb-client/cond_change", table, conditions)
+        assert message in refused.value.error
+    assert "Traceback" not in (tmp_path / "output").read_text()
 
 
 def test_detached_client_warns_if_it_cannot_create_the_socket_that_unixctl_names(place, tmp_path):

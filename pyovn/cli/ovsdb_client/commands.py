@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
@@ -194,17 +194,18 @@ def _wait(job: Job) -> None:
 def _lock(method: str) -> Run:
     def call(job: Job) -> None:
         job.request_db_change_notifications()
-        job.console.write(json_text(job.client.call(method, [job.words[0]])) + "\n")
+        _send_lock_request(job, method, job.words)
         if method == "unlock":
             job.console.ready()
         else:
-            job.console.follow(partial(_print_notification, job), {"unlock": (lambda words: _unlock(job, words[0]), 1)})
+            commands = {name: (partial(_send_lock_request, job, name), 1) for name in ("lock", "steal", "unlock")}
+            job.console.follow(partial(_print_notification, job), commands)
 
     return call
 
 
-def _unlock(job: Job, name: str) -> str:
-    job.console.write(json_text(job.client.call("unlock", [name])) + "\n")
+def _send_lock_request(job: Job, method: str, words: Sequence[str]) -> str:
+    job.console.write(json_text(job.client.call(method, [words[0]])) + "\n")
     return ""
 
 

@@ -11,11 +11,17 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from pyovn.cli.client import CommandError
+from pyovn.cli.ovsdb_client.program import refusal
+from pyovn.cli.version import version_text
+from pyovn.core import management
 from pyovn.core.management import Commands
 from pyovn.core.paths import ovs_paths
 from pyovn.core.remote import RemoteError
+from pyovn.daemons.real.logging import Log
 from pyovn.daemons.real.unixctl import serve_commands, socket_file
-from pyovn.programs.client.blocking import BlockingClient, ConnectError
+from pyovn.daemons.real.vlog_commands import offer_log_commands
+from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 
@@ -43,6 +49,7 @@ def follow(
     notify: OnNotification,
     asked: Mapping[str, tuple[Ask, int]],
     *,
+    log: Log,
     unixctl: str,
     ready: Callable[[], None],
 ) -> None:
@@ -64,11 +71,16 @@ def follow(
             ends.append(error)
             loop.stop()
 
-    def carry_out(ask: Ask) -> Ask:
+    def carry_out(name: str, ask: Ask) -> Ask:
         def run(words: list[str]) -> str:
-            output = ask(words)
-            listen()
-            return output
+            try:
+                return ask(words)
+            except CommandError as error:
+                raise management.CommandError(str(error)) from None
+            except CallError as error:
+                raise management.CommandError(str(refusal(name, error.error))) from None
+            finally:
+                listen()
 
         return run
 
@@ -77,8 +89,11 @@ def follow(
         return ""
 
     commands.register("exit", leave)
+    commands.register("list-commands", lambda _: commands.listing())
+    commands.register("version", lambda _: version_text(program))
+    offer_log_commands(commands, log)
     for name, (ask, words) in asked.items():
-        commands.register(name, carry_out(ask), min_args=words, max_args=words)
+        commands.register(name, carry_out(name, ask), min_args=words, max_args=words)
     close = _offer(loop, commands, program, unixctl)
     try:
         ready()
