@@ -39,10 +39,12 @@ def test_help_and_version_output_contains_the_expected_text(program: str, option
     assert [word for word in words if word not in result.out] == []
 
 
-@pytest.mark.parametrize("option", ["--no-wait", "--wait", "--print-wait-time"])
-def test_help_omits_options_that_the_program_refuses(option):
-    assert option in Bench().run("ovn-nbctl", "--help").out
-    assert option not in Bench().run("ovn-sbctl", "--help").out
+@pytest.mark.parametrize(
+    ("program", "refused"), [("ovn-nbctl", []), ("ovn-sbctl", ["--no-wait", "--wait=ARG", "--print-wait-time"])]
+)
+def test_help_marks_options_that_the_program_refuses(program, refused):
+    lines = Bench().run(program, "--help").out.splitlines()
+    assert [line.split()[0] for line in lines if "not supported" in line] == refused
 
 
 @pytest.mark.parametrize(

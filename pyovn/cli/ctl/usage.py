@@ -80,6 +80,12 @@ def command_lines(command: Command) -> str:
     return "".join([*lines, f"{usage}\n", " " * INDENT + f"{command.help}\n"])
 
 
+def global_option_help(program: Program, name: str) -> str:
+    if name in program.unsupported:
+        return f"not supported by {program.name}"
+    return GLOBAL_HELP[name]
+
+
 def help_text(program: Program, env: Mapping[str, str]) -> str:
     lines = [f"{program.name}: {program.title}\nusage: {program.name} [OPTIONS] COMMAND [ARG...]\n"]
     heading = ""
@@ -97,9 +103,10 @@ def help_text(program: Program, env: Mapping[str, str]) -> str:
     lines.append(f"\nOptions (default database: {remote}):\n")
     known = global_options(program)
     letters = {name: letter for letter, name in SHORT.items()}
-    for name in [name for name in GLOBAL_HELP if name in known and name not in program.unsupported]:
+    for name in [name for name in GLOBAL_HELP if name in known]:
         front = f"  -{letters[name]}, --{name}" if name in letters else f"  --{name}"
-        lines.append(f"{front + ('=ARG' if known[name] else ''):<{INDENT}}{GLOBAL_HELP[name]}\n")
+        meaning = global_option_help(program, name)
+        lines.append(f"{front + ('=ARG' if known[name] else ''):<{INDENT}}{meaning}\n")
     return "".join(lines)
 
 

@@ -9,7 +9,7 @@ from pyovn.cli import detrace, doctor, inspection, metrics, observe, ovn_debug, 
 from pyovn.cli.containers import ovs_docker, plugin
 from pyovn.cli.ctl.grammar import global_options
 from pyovn.cli.ctl.program import Program as CtlProgram
-from pyovn.cli.ctl.usage import GLOBAL_HELP, option_words
+from pyovn.cli.ctl.usage import GLOBAL_HELP, global_option_help, option_words
 from pyovn.cli.getopt import SHORT
 from pyovn.cli.ofctl import program as ofctl
 from pyovn.cli.options import Option
@@ -215,7 +215,7 @@ def _ctl(program: CtlProgram) -> Page:
     for name, takes in global_options(program).items():
         if name in GLOBAL_HELP:
             short = f"-{letters[name]}, " if name in letters else ""
-            parts.append(Entry(f"{short}--{name}{'=ARG' if takes else ''}", _sentence(GLOBAL_HELP[name])))
+            parts.append(Entry(f"{short}--{name}{'=ARG' if takes else ''}", _sentence(global_option_help(program, name))))
     return Page(program.name, 8, program.title, tuple(parts))
 
 
