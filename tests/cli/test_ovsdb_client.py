@@ -186,6 +186,11 @@ def test_detached_client_has_the_common_management_commands(place, tmp_path):
         assert "console" in ask("vlog/list")
 
 
+def test_client_with_unixctl_also_listens_on_its_default_socket(place, tmp_path):
+    with detached(place, tmp_path, "--pidfile", "monitor", "Logical_Switch"):
+        assert place.appctl("version", target="ovsdb-client").startswith("ovsdb-client (Open vSwitch)")
+
+
 @pytest.mark.parametrize("method", ["lock", "steal"])
 def test_detached_client_takes_a_lock_again_after_unlock(place, tmp_path, method):
     name = f"again_by_{method}"

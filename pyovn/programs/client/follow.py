@@ -9,6 +9,7 @@ import os
 import signal
 import time
 from collections.abc import Callable, Mapping
+from contextlib import ExitStack
 from typing import Any
 
 from pyovn.cli.client import CommandError
@@ -57,7 +58,7 @@ def follow(
     the program.
 
     `asked` has further management commands, each with its number of arguments. Notifications that a command causes are
-    handled at once. `unixctl` is the value of `--unixctl`, and `ready` is called once the control socket exists.
+    handled at once. `unixctl` is the value of `--unixctl`, and `ready` is called once the control sockets exist.
     """
     loop = Loop()
     commands = Commands()
@@ -94,15 +95,16 @@ def follow(
     offer_log_commands(commands, log)
     for name, (ask, words) in asked.items():
         commands.register(name, carry_out(name, ask), min_args=words, max_args=words)
-    close = _offer(loop, commands, program, unixctl)
-    try:
+    with ExitStack() as sockets:
+        if unixctl != "none":
+            # The default socket stays beside a named one, so that `ovs-appctl -t ovsdb-client` always finds it.
+            for name in {"", unixctl}:
+                sockets.callback(_offer(loop, commands, program, name))
         ready()
         listen()
         loop.catch_signals()
         loop.watch_read(client.fileno(), listen)
         loop.run(until=lambda: bool(ends))
-    finally:
-        close()
     if ends:
         raise ends[0]
     if loop.stopped_by is not None:
@@ -114,8 +116,6 @@ def _offer(loop: Loop, commands: Commands, program: str, unixctl: str) -> Callab
     # The path must stay valid after a detached client has changed its directory.
     rundir = os.path.abspath(ovs_paths(os.environ).rundir)
     file = socket_file(rundir, program, unixctl)
-    if not file:
-        return lambda: None
     try:
         service, listener = serve_commands(Network(loop, rundir), commands, file)
     except RemoteError as error:
