@@ -215,7 +215,8 @@ def _ctl(program: CtlProgram) -> Page:
     for name, takes in global_options(program).items():
         if name in GLOBAL_HELP:
             short = f"-{letters[name]}, " if name in letters else ""
-            parts.append(Entry(f"{short}--{name}{'=ARG' if takes else ''}", _sentence(global_option_help(program, name))))
+            meaning = _sentence(global_option_help(program, name))
+            parts.append(Entry(f"{short}--{name}{'=ARG' if takes else ''}", meaning))
     return Page(program.name, 8, program.title, tuple(parts))
 
 
