@@ -218,7 +218,7 @@ def test_detached_client_warns_if_it_cannot_create_the_socket_that_unixctl_names
     with output.open("w") as file:
         # The client ends when the fixture stops its server.
         subprocess.run(line, env=place.env, stdout=file, stderr=file, timeout=PATIENCE_S, check=True)
-    assert "missing/client.ctl: could not initialize control socket" in output.read_text()
+    assert f"{place.folder}/missing/client.ctl: could not initialize control socket" in output.read_text()
 
 
 @pytest.mark.long

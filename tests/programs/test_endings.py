@@ -120,8 +120,8 @@ def test_option_shows_the_traceback():
     assert status == 2
     assert text.startswith("Traceback")
     # From Python 3.13 on, the line of source code follows the function's name.
-    assert "in fail\n" in text
-    assert text.endswith("\nTypeError: bad\n")
+    lines = [line for line in text.splitlines(keepends=True) if not line.startswith("    ")]
+    assert "".join(lines).endswith("in fail\nTypeError: bad\n")
 
 
 @pytest.mark.parametrize(
