@@ -328,6 +328,15 @@ case_remark_band_drops_nothing() {
     has ' 20 received' on g1 ping -c 20 -i 0.01 -W5 10.0.0.2
 }
 
+case_a_high_ingress_limit_keeps_forwarding() {
+    flows a actions=normal
+    # The transfer is four times the default burst.
+    vsctl a set interface p1 ingress_policing_rate=10000000
+    on g1 timeout 60 iperf3 -c 10.0.0.2 -n 4M >/dev/null
+    reaches g1 -s 1300 10.0.0.2
+    vsctl a set interface p1 ingress_policing_rate=0
+}
+
 case_internal_ports_and_vlans() {
     flows a actions=normal
     vsctl a add-port br0 in0 tag=7 -- set interface in0 type=internal

@@ -96,8 +96,13 @@ def police(policing: Policing, now: float) -> tuple[MeterState, ...]:
 
 def _meters(policing: Policing, now: float) -> Iterator[MeterState]:
     if policing.kbits:
-        band = Band(policing.kbits, policing.kbits_burst or _DEFAULT_BURST_KBIT)
+        band = _band(policing.kbits, policing.kbits_burst or _DEFAULT_BURST_KBIT)
         yield make(0, MeterFlag.KBPS | MeterFlag.BURST, (band,), now)
     if policing.kpackets:
-        band = Band(policing.kpackets * 1000, (policing.kpackets_burst or _DEFAULT_BURST_KPKTS) * 1000)
+        band = _band(policing.kpackets * 1000, (policing.kpackets_burst or _DEFAULT_BURST_KPKTS) * 1000)
         yield make(0, MeterFlag.PKTPS | MeterFlag.BURST, (band,), now)
+
+
+def _band(rate: int, burst: int) -> Band:
+    """The database's numbers have 64 bits, but the datapaths expect those of a meter, which have 32."""
+    return Band(min(rate, 0xFFFFFFFF), min(burst, 0xFFFFFFFF))

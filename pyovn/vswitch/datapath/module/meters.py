@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import struct
 from collections.abc import Container
 from contextlib import suppress
@@ -18,6 +19,13 @@ from pyovn.vswitch.datapath.module.uapi import BandAttr, MeterAttr
 from pyovn.vswitch.model.meters import Bucket, MeterState
 
 _STATS = struct.Struct("=QQ")
+MIN_BURST_MS = 2
+"""The kernel adds tokens for whole milliseconds, and for at most as many as the bucket holds. So it would never refill
+a bucket that holds less than one. The second leaves room for the tokens that were too few for a packet.
+"""
+MAX_BURST = 0xFFFFFFFF // 1000
+"""The kernel computes a refill in 32 bits, in thousandths of a kilobit or packet."""
+MAX_RATE = MAX_BURST * 1000 // MIN_BURST_MS
 
 
 @dataclass(slots=True)
@@ -42,17 +50,7 @@ class Meters:
         """The kernel's id of a meter, which is created if necessary. Raises `Unsupported` if the kernel refuses it."""
         if meter not in self._meters:
             number = next(filterfalse(self.taken.__contains__, count()))
-            bands = b"".join(
-                attribute(
-                    0,
-                    u32(BandAttr.TYPE, uapi.METER_BAND_TYPE_DROP)
-                    + u32(BandAttr.RATE, rate)
-                    + u32(BandAttr.BURST, burst),
-                )
-                for rate, burst in (
-                    (bucket.band.rate, min(int(bucket.capacity), 0xFFFFFFFF)) for bucket in meter.drop_buckets
-                )
-            )
+            bands = b"".join(map(_band, meter.drop_buckets))
             unit = b"" if meter.flags & MeterFlag.PKTPS else attribute(MeterAttr.KBPS, b"")
             try:
                 self._request(
@@ -98,3 +96,12 @@ class Meters:
 
     def __bool__(self) -> bool:
         return bool(self._meters)
+
+
+def _band(bucket: Bucket) -> bytes:
+    """Encode a drop band, with the nearest rate and burst at which the kernel's arithmetic works."""
+    rate = min(bucket.band.rate, MAX_RATE)
+    min_burst = math.ceil(rate * MIN_BURST_MS / 1000)
+    burst = min(max(int(bucket.capacity), min_burst), MAX_BURST)
+    kind = u32(BandAttr.TYPE, uapi.METER_BAND_TYPE_DROP)
+    return attribute(0, kind + u32(BandAttr.RATE, rate) + u32(BandAttr.BURST, burst))
