@@ -100,6 +100,21 @@ def test_environment_drops_variables_that_lead_to_another_cloud(ovn_sockets, mon
     assert subprocess.check_output(["sh", "-c", script], text=True) == f"none {ovn_sockets.directory}/hosts/node2\n"
 
 
+@pytest.mark.parametrize(("tool", "table"), [("nbctl", "NB_Global"), ("sbctl", "SB_Global")])
+def test_database_in_the_options_variable_is_not_used(ovn, ovn_sockets, monkeypatch, tool, table):
+    monkeypatch.setenv(f"OVN_{tool.upper()}_OPTIONS", f"--db=unix:{ovn_sockets.directory}/absent.sock")
+    setting = f"{Path(sys.executable).parent}/ovn-{tool} set {table} . external_ids"
+    subprocess.run(["sh", "-c", f"{setting}:a=1"], env=ovn_sockets.environment(), check=True)
+    subprocess.run(["sh", "-c", f". {ovn_sockets.directory}/env; {setting}:b=2"], check=True)
+    assert ovn.must("node1", f"ovn-{tool} get {table} . external_ids:a external_ids:b") == '"1"\n"2"\n'
+
+
+def test_environment_hides_the_database_files_of_another_cloud(ovn_sockets, monkeypatch, tmp_path):
+    for name in ("OVS_DBDIR", "OVN_DBDIR"):
+        monkeypatch.setenv(name, str(tmp_path))
+        assert Path(ovn_sockets.environment()[name]).is_relative_to(ovn_sockets.directory)
+
+
 def test_later_hosts_and_bridges_get_sockets_at_once(ovn, ovn_sockets):
     ovn.node("node3", "192.168.0.33")
     assert names_in(ovn_sockets.hosts["node3"], "Open_vSwitch", "Bridge") == set()

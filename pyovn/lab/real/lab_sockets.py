@@ -37,7 +37,18 @@ NORTHBOUND = "ovnnb_db.sock"
 SOUTHBOUND = "ovnsb_db.sock"
 IC_NORTHBOUND = "ovn_ic_nb_db.sock"
 IC_SOUTHBOUND = "ovn_ic_sb_db.sock"
-MISLEADING = ("OVN_NB_DAEMON", "OVN_SB_DAEMON", "OVN_IC_NB_DB", "OVN_IC_SB_DB")
+MISLEADING = (
+    "OVN_NB_DAEMON",
+    "OVN_SB_DAEMON",
+    "OVN_NBCTL_OPTIONS",
+    "OVN_SBCTL_OPTIONS",
+    "OVN_IC_NB_DB",
+    "OVN_IC_SB_DB",
+    # These are for upstream's ovn-brctl, which spells them so.
+    "OVN_BR_DB",
+    "OVN_PR_DAEMON",
+    "OVN_brctl_OPTIONS",
+)
 """Variables with which the user's shell may direct the commands to a real cloud."""
 STOPPING_S = 60.0
 MAX_BRIDGE_NAME = 80
@@ -245,6 +256,9 @@ class LabSockets:
                 "OVS_DB": self._hosts[node.name],
                 "OVS_RUNDIR": str(home),
                 "OVN_RUNDIR": str(home),
+                # If these were unset, `ovsdb-tool` and `pyovn undo` would open this machine's real database files.
+                "OVS_DBDIR": str(home),
+                "OVN_DBDIR": str(home),
             }
             self._write_script(home / ENVIRONMENT, self._variables[node.name])
         self._write_script(self._directory.path / ENVIRONMENT, self._variables[centrals[0].name])
