@@ -170,7 +170,7 @@ def test_interrupted_restart_is_one_fault():
     lab = lab_with(
         f"node2# {SET}ovs-ctl-restores-flows=true other_config:flow-restore-wait=true && ovs-ofctl del-flows br-int"
     )
-    assert [fault["fix"] for fault in faults(lab, "node2")] == ["ovs-ctl start"]
+    assert [fault["fix"] for fault in faults(lab, "node2")] == ["ovs-ctl start --system-id=node2"]
 
 
 def test_doctor_finds_deleted_flows_and_its_fix_restores_them():

@@ -20,7 +20,7 @@ from pyovn.diagnostics.doctor.node import (
     TLS_OPTIONS,
     Node,
 )
-from pyovn.diagnostics.doctor.services import restart, restart_switch, with_its_options
+from pyovn.diagnostics.doctor.services import restart, restart_switch, start_switch, with_its_options
 from pyovn.diagnostics.doctor.symptoms import Symptom
 from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer, Note, failure_of
 from pyovn.diagnostics.network.words import command, vsctl
@@ -75,9 +75,9 @@ def _missed_number(node: Node, database: str, reached: Callable[[], float]) -> i
 def switch_daemons(node: Node) -> Iterator[Finding]:
     """Check the host's `ovsdb-server` and `ovs-vswitchd`."""
     if reason := failure_of(lambda: node.settings):
-        yield Finding("the switch's ovsdb-server does not answer", reason, restart_switch())
+        yield Finding("the switch's ovsdb-server does not answer", reason, restart_switch(node))
     if reason := failure_of(lambda: node.switch_version):
-        yield Finding("ovs-vswitchd does not answer", reason, restart_switch())
+        yield Finding("ovs-vswitchd does not answer", reason, restart_switch(node))
         return
 
     if node.is_restart_unfinished:
@@ -85,7 +85,7 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
             "a restart of the switch has been interrupted, unless ovs-ctl is still running; "
             "ovn-controller waits for its end"
         )
-        yield Finding(problem, f"external_ids:{HostIds.ovs_ctl_restores_flows} is set", command("ovs-ctl", "start"))
+        yield Finding(problem, f"external_ids:{HostIds.ovs_ctl_restores_flows} is set", start_switch(node))
     elif _waits_for_flows(node):
         problem = "ovs-vswitchd waits for its flows to be restored, unless it is just restarting"
         fix = "ovs-vsctl remove Open_vSwitch . other_config flow-restore-wait"
@@ -94,7 +94,7 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
     cur_cfg = partial(node.counter, SWITCH, "cur_cfg")
     if next_cfg := _missed_number(node, SWITCH, cur_cfg):
         evidence = f"cur_cfg is {cur_cfg()}, and next_cfg is {next_cfg}"
-        yield Finding("ovs-vswitchd has not applied the latest changes of its database", evidence, restart_switch())
+        yield Finding("ovs-vswitchd has not applied the latest changes of its database", evidence, restart_switch(node))
 
 
 def _waits_for_flows(node: Node) -> bool:

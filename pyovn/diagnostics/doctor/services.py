@@ -9,9 +9,11 @@ from typing import NamedTuple
 
 from pyovn.catalogue.fix import Blank, Fix, Need, Word, command, joined
 from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.system import Finding
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.schemas.vswitch_settings import HostIds
 
 _SWITCH = "switch"
+_SYSTEM_ID = "--system-id="
 _VERBS = ("start", "restart")
 _DAEMONS = {("ovs-ctl", verb): _SWITCH for verb in _VERBS} | {
     ("ovn-ctl", f"{verb}_{daemon}"): daemon
@@ -33,8 +35,24 @@ def restart(daemon: str, **settings: str) -> Fix:
     return command("ovn-ctl", f"restart_{daemon}", **settings)
 
 
-def restart_switch() -> Fix:
-    return command("ovs-ctl", "restart")
+def restart_switch(node: Node) -> Fix:
+    return _ovs_ctl(node, "restart")
+
+
+def start_switch(node: Node) -> Fix:
+    return _ovs_ctl(node, "start")
+
+
+def _ovs_ctl(node: Node, verb: str) -> Fix:
+    """Without `--system-id`, upstream's `ovs-ctl` erases the chassis name, which takes the host off the network."""
+    try:
+        # Despite its name, `random` takes the name from system-id.conf if that file exists.
+        name = HostIds.system_id(node.settings) or "random"
+        advice = ""
+    except CannotCheck:
+        name = Blank("CHASSIS")
+        advice = "CHASSIS is this host's chassis name in `ovn-sbctl show`"
+    return command("ovs-ctl", verb, _SYSTEM_ID + name, advice=advice, need=_KeepOptions(""))
 
 
 def with_its_options(subcommand: str, *options: str, advice: str = "") -> Fix:
@@ -117,7 +135,8 @@ def _in_installation(step: str, installation: Installation) -> str:
         return step
     need = step.details.need
     comments = [need.advice if isinstance(need, _KeepOptions) else step.details.advice]
-    if options := " ".join(step.words[2:]):
+    # A service knows the chassis name.
+    if options := " ".join(word for word in step.words[2:] if not word.startswith(_SYSTEM_ID)):
         comments.insert(
             0, f"after you have set the equivalent of {options} in the configuration of {installation.title}"
         )

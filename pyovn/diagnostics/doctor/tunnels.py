@@ -300,7 +300,7 @@ def _broken_tunnels(node: Node) -> Iterator[Finding]:
             )
             yield Finding(f"there is no route to the tunnel peer {remote_of(tunnel)}", reason, fix)
         elif error := tunnel.error:
-            yield Finding(f"the tunnel to {remote_of(tunnel)} could not be created", error, restart_switch())
+            yield Finding(f"the tunnel to {remote_of(tunnel)} could not be created", error, restart_switch(node))
         elif gateway := _gateway_on_standby(tunnel):
             evidence = f"BFD is {DIAGNOSTICS[ADMINISTRATIVE].lower()} on {tunnel.name}"
             yield Note(

@@ -9,15 +9,23 @@ from types import SimpleNamespace
 
 import pytest
 
-from pyovn.catalogue.fix import command
+from pyovn.catalogue.fix import blanks_of, command
 from pyovn.diagnostics.doctor.report import result_of
-from pyovn.diagnostics.doctor.services import restart, restart_switch, with_its_options
-from pyovn.diagnostics.doctor.system import Finding
+from pyovn.diagnostics.doctor.services import restart, restart_switch, start_switch, with_its_options
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.lab import load
 from pyovn.programs.client.local_system import LocalSystem
 
 KOLLA = "/etc/kolla/ovn-northd"
 MICROOVN = "/var/snap/microovn/common/run"
 START_NORTHD = command("ovn-ctl", "start_northd")
+HOST = SimpleNamespace(settings={"system-id": "h1"})
+
+
+class HostWithoutDatabase:
+    @property
+    def settings(self):
+        raise CannotCheck("connection refused")
 
 
 @pytest.mark.parametrize(
@@ -26,7 +34,7 @@ START_NORTHD = command("ovn-ctl", "start_northd")
         ("", START_NORTHD, "ovn-ctl start_northd"),
         (KOLLA, START_NORTHD, "systemctl restart kolla-ovn_northd-container"),
         (KOLLA, restart("controller", host="h2"), "systemctl restart kolla-ovn_controller-container  # on h2"),
-        (MICROOVN, restart_switch(), "snap restart microovn.switch"),
+        (MICROOVN, restart_switch(HOST), "snap restart microovn.switch"),
         (MICROOVN, command("ovs-ctl", "start-ovs-ipsec"), "ovs-ctl start-ovs-ipsec"),
         (MICROOVN, with_its_options("restart_nb_ovsdb"), "snap restart microovn.ovn-ovsdb-server-nb"),
         (MICROOVN, "cp NEW old && " + restart("controller"), "cp NEW old && snap restart microovn.chassis"),
@@ -37,12 +45,27 @@ START_NORTHD = command("ovn-ctl", "start_northd")
             "the configuration of MicroOVN; list all members",
         ),
         ("/var/run/ovn-ic", START_NORTHD, "kubectl delete pod -n OVN_NAMESPACE OVNKUBE_POD_OF_THE_NODE"),
-        ("/var/run/ovn-ic", restart_switch(), "ovs-ctl restart"),
+        ("/var/run/ovn-ic", restart_switch(HOST), "ovs-ctl restart --system-id=h1"),
+        ("", start_switch(HOST), "ovs-ctl start --system-id=h1"),
+        ("", restart_switch(SimpleNamespace(settings={})), "ovs-ctl restart --system-id=random"),
+        (MICROOVN, restart_switch(HostWithoutDatabase()), "snap restart microovn.switch"),
     ],
 )
 def test_fix_names_the_service_of_the_installation(file, fix, shown):
     node = SimpleNamespace(system=SimpleNamespace(exists=lambda path: path == file))
     assert [each.fix for each in result_of("a check", lambda _: iter([Finding("", "", fix)]), node).findings] == [shown]
+
+
+def test_fix_for_a_stopped_switch_keeps_the_system_id():
+    net = load("hosts = 1")
+    net.stop("node1", "ovs-vswitchd")
+    checks = json.loads(net.sh("node1", "pyovn doctor --json").out)["checks"]
+    fix = next(fault["fix"] for check in checks for fault in check["faults"])
+    assert fix == "ovs-ctl restart --system-id=node1"
+
+
+def test_system_id_that_cannot_be_read_is_a_blank():
+    assert blanks_of([restart_switch(HostWithoutDatabase())]) == ("CHASSIS",)
 
 
 def test_daemon_is_found_at_a_control_socket_without_a_process_id(tmp_path, monkeypatch):
