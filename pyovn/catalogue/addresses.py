@@ -10,9 +10,10 @@ from collections.abc import Iterable, Mapping
 from itertools import combinations
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Row, evidence_of
+from pyovn.catalogue.entries import address_fix
+from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.catalogue.fault import Kind
-from pyovn.catalogue.fix import Blank, joined, nbctl
+from pyovn.catalogue.fix import Blank
 from pyovn.packet.address import parse_mac
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
@@ -60,19 +61,22 @@ class Holder(NamedTuple):
     kind: str
     options: Mapping[str, str]
     is_enabled: bool
-    mac: str
-    ips: tuple[str, ...]
+    entries: tuple[str, ...]
+    """Its `addresses`, as they are configured."""
 
 
-def duplicate_fault(address: str, kept: Holder, other: Holder) -> Evidence | None:
-    """The fault of two ports of a switch that have the same address, unless they may. The fix takes it from `other`."""
+def duplicate_fault(address: str, kept: Holder, other: Holder, new_ip: str = "") -> Evidence | None:
+    """The fault of two ports of a switch that have the same address, unless they may.
+
+    The fix takes it from `other`, which gets `new_ip` in place of an IP address.
+    """
     is_ip = parse_mac(address) is None
     if not (kept.is_enabled or other.is_enabled) or (is_ip and (_is_parent(kept, other) or _is_parent(other, kept))):
         return None
-    entry = joined(" ", [other.mac if is_ip else Blank("MAC"), *(ip for ip in other.ips if ip != address)])
     column = Row("Logical_Switch_Port", other.name, "addresses")
-    fix = nbctl("lsp-set-addresses", other.name, entry)
-    return evidence_of(Kind.DUPLICATE_ADDRESS, both_have(address, kept.name, other.name), column, fix)
+    fix = address_fix(other.name, other.entries, new_ip if is_ip else Blank("MAC"), instead_of=address)
+    sentence = both_have(address, kept.name, other.name)
+    return Evidence(sentence, column, (fix,) if fix else (), kind=Kind.DUPLICATE_ADDRESS, is_fault=True)
 
 
 def _is_parent(parent: Holder, child: Holder) -> bool:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import ip_address
 from typing import NamedTuple
 
+from pyovn.catalogue.entries import with_address
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of, lost_if
 from pyovn.catalogue.fault import Kind
 from pyovn.catalogue.fix import Blank, Fix, Rebind, atom, command, nbctl
@@ -247,8 +248,8 @@ def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], m
         return None
     old = format_mac(listed[0])
     new = format_mac(mac)
-    also = ("--", "lsp-set-port-security", port.name, *_with_mac(security, listed[0], new)) if security else ()
-    fix = nbctl("lsp-set-addresses", port.name, *_with_mac(addresses, listed[0], new), *also)
+    also = ("--", "lsp-set-port-security", port.name, *with_address(security, new, instead_of=old)) if security else ()
+    fix = nbctl("lsp-set-addresses", port.name, *with_address(addresses, new, instead_of=old), *also)
     fault = port.fault(Kind.MAC_ADDRESS, f"has the MAC address {old}, but its VM has {new}", "addresses", fix)
     # If port security allows the VM's address, routers may have learned it.
     return replace(fault, fate=lost_if(mac not in allowed))
@@ -278,8 +279,3 @@ def foreign_interface(port: str, device: str, owner: str) -> Evidence:
     sentence = f"interface {device} has the iface-id {port}, but its VM has the MAC address of {owner}"
     fix = interface_fix(device, {InterfaceIds.iface_id: owner})
     return evidence_of(Kind.MAC_ADDRESS, sentence, Row("Interface", device, "external_ids"), fix)
-
-
-def _with_mac(entries: Iterable[str], old: int, new: str) -> list[str]:
-    changed = (" ".join(new if parse_mac(word) == old else word for word in entry.split()) for entry in entries)
-    return list(dict.fromkeys(changed))

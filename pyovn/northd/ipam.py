@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
+from pyovn.catalogue.entries import with_address
 from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.core.caches import clearable_cache
 from pyovn.northd import topology
@@ -54,6 +55,8 @@ class Request(NamedTuple):
     """The first three octets of generated MAC addresses; empty until the NB_Global row exists."""
     held: str
     """The port's `dynamic_addresses`."""
+    entries: tuple[str, ...]
+    """The port's `addresses`."""
 
 
 @query
@@ -108,7 +111,7 @@ def _request(db: Engine, ref: str) -> Iterator[Request]:
     ipv6 = next((network.address for network in networks if network.is_ipv6), "")
     prefix = mac_prefix(db)
     if prefix:
-        yield Request(ref, switch, offered, mac, ipv4, ipv6, prefix, row.dynamic_addresses or "")
+        yield Request(ref, switch, offered, mac, ipv4, ipv6, prefix, row.dynamic_addresses or "", row.addresses)
 
 
 REQUESTS = each((some(LogicalSwitchPort, is_dynamic), _request))
@@ -274,7 +277,9 @@ class Allotter:
                 remedy = nbctl("set", "Logical_Switch", request.switch, "other_config:subnet=" + Blank("LARGER_SUBNET"))
                 self._wait(lease, f"no address of {request.pool.subnet} is free", remedy)
             elif lease.wish not in ("", lease.ipv4):
-                remedy = nbctl("lsp-set-addresses", request.port, "dynamic")
+                remedy = nbctl(
+                    "lsp-set-addresses", request.port, *with_address(request.entries, "", instead_of=lease.wish)
+                )
                 self._wait(lease, f"addresses: another port has {lease.wish}; {lease.ipv4} is used instead", remedy)
 
     def _keep_or_move(self, leases: list[Lease]) -> None:

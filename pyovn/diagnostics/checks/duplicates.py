@@ -16,7 +16,7 @@ from pyovn.catalogue.addresses import Holder, duplicate_fault
 from pyovn.catalogue.evidence import Evidence
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.network.addresses import addresses_in, mac_in, macs_in, text_of
+from pyovn.diagnostics.network.addresses import addresses_in, macs_in, text_of
 from pyovn.diagnostics.network.view import PAIRED, ReadNetwork
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import Box
@@ -131,12 +131,5 @@ def _entries(network: ReadNetwork, switch: str) -> dict[str, tuple[str, ...]]:
 
 def _holder(network: ReadNetwork, port: LogicalPort) -> Holder:
     row = network.northbound.named(nb.LogicalSwitchPort, port.name)
-    ips = tuple(map(str, addresses_in(port.addresses)))
-    return Holder(
-        port.name,
-        port.kind,
-        port.options,
-        row is None or row.enabled is not False,
-        format_mac(mac_in(port.addresses)),
-        ips,
-    )
+    is_enabled = row is None or row.enabled is not False
+    return Holder(port.name, port.kind, port.options, is_enabled, port.configured_addresses)

@@ -43,6 +43,8 @@ class LogicalPort(Value, frozen=True, eq=False):
     """The UUID of the chassis that the port is bound to; empty if it is unbound."""
     addresses: tuple[str, ...] = ()
     """The entries of `Port_Binding.mac`: `MAC [IP…]` or `unknown`. A router port's addresses have prefix lengths."""
+    configured_addresses: tuple[str, ...] = ()
+    """Like `addresses`, but with the keyword `dynamic` instead of the addresses that were assigned."""
 
 
 def named_datapath(uuid: str, key: int, ids: Mapping[str, str]) -> Datapath:
@@ -54,4 +56,4 @@ def named_datapath(uuid: str, key: int, ids: Mapping[str, str]) -> Datapath:
 def port_of(row: sb.PortBinding, addresses: tuple[str, ...]) -> LogicalPort:
     kind = JOINED if HOME in row.options and row.type == "remote" else row.type
     identity = row.uuid, row.logical_port, row.external_ids.get("name", ""), kind, row.tunnel_key, row.datapath
-    return LogicalPort(*identity, row.options, row.port_security, row.chassis or "", addresses)
+    return LogicalPort(*identity, row.options, row.port_security, row.chassis or "", addresses, row.mac)

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import TypeAlias
 
 from pyovn.catalogue.addresses import SHARED, Owner, rivals, two_owners
+from pyovn.catalogue.entries import address_fix
 from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.northd import topology
 from pyovn.northd.flow import Problem
@@ -53,13 +54,13 @@ def _of_port(db: Engine, ref: str) -> Iterator[_Claim]:
         yield from _claims(
             db, port.switch, [network.address for network in (*peer.ipv4, *peer.given_ipv6)], owner, problem
         )
-    elif port.is_vif and is_bound(db, port.name):
-        problem = Problem(PORT, port.name, "", nbctl("lsp-set-addresses", port.name, Blank("MAC IP")), ref)
+    elif port.is_vif and is_bound(db, port.name) and (row := db.get(LogicalSwitchPort, ref)):
+        owner = Owner(port.name, port.parent or port.name, port.switch)
         for entry in port.addresses:
-            addresses = [entry.mac, *(network.address for network in (*entry.ipv4, *entry.ipv6))]
-            yield from _claims(
-                db, port.switch, addresses, Owner(port.name, port.parent or port.name, port.switch), problem
-            )
+            for address in (entry.mac, *(network.address for network in (*entry.ipv4, *entry.ipv6))):
+                blank = Blank("MAC" if address == entry.mac else "IP")
+                fix = address_fix(port.name, row.addresses, blank, instead_of=address)
+                yield from _claims(db, port.switch, [address], owner, Problem(PORT, port.name, "", fix or "", ref))
 
 
 def _of_nat(db: Engine, ref: str) -> Iterator[_Claim]:

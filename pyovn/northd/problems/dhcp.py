@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from difflib import get_close_matches
 from typing import Any
 
+from pyovn.catalogue.entries import with_further_ip
 from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.core.caches import clearable_cache
 from pyovn.logical.actions.options import DHCPV4_OPTIONS, DHCPV6_OPTIONS
@@ -105,7 +106,8 @@ def client(db: Engine, ref: str) -> Iterator[Problem]:
         is_settled = bool(row.addresses) and not any("dynamic" in text for text in row.addresses)
         if is_settled and not any(is_within(network, subnet) for network in own):
             fact = f"{column} are for {options_row.cidr}, in which the port has no address; it gets no DHCP reply"
-            yield Problem("Logical_Switch_Port", row.name, fact, nbctl("lsp-set-addresses", row.name, Blank("MAC IP")))
+            remedy = nbctl("lsp-set-addresses", row.name, *with_further_ip(row.addresses, Blank("IP")))
+            yield Problem("Logical_Switch_Port", row.name, fact, remedy)
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (

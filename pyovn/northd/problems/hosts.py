@@ -77,9 +77,8 @@ def problem_of(db: Engine, fault: Evidence) -> Problem:
     row = fault.row
     assert row is not None
     host = all_hosts(db).get(row.uuid) if row.table == "Chassis" else None
-    return Problem(
-        row.table, host.name if host else row.name, fault.sentence, fault.remedy[0], row.uuid, column=row.column
-    )
+    remedy = fault.remedy[0] if fault.remedy else ""
+    return Problem(row.table, host.name if host else row.name, fault.sentence, remedy, row.uuid, column=row.column)
 
 
 @query

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from pyovn.catalogue.entries import address_fix
 from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.catalogue.placement import lacks_host
 from pyovn.catalogue.ports import Port, stranded
@@ -171,7 +172,9 @@ def routed(db: Engine, ref: str) -> Iterator[Problem]:
                 f"addresses: {address.address} is outside the networks of the switch's routers ({there}); "
                 "only ports on the same switch reach it"
             )
-            yield Problem(PORT, port.name, fact, nbctl("lsp-set-addresses", port.name, Blank("MAC IP")))
+            row = db.get(LogicalSwitchPort, ref)
+            fix = address_fix(port.name, row.addresses if row else (), Blank("IP"), instead_of=address.address)
+            yield Problem(PORT, port.name, fact, fix or "")
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (

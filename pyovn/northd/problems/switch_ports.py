@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from pyovn.catalogue.addresses import Holder, duplicate_fault
+from pyovn.catalogue.entries import with_entry
 from pyovn.catalogue.fix import Blank, Guess, nbctl
 from pyovn.catalogue.neutron import forbidden_fixed_ip
 from pyovn.catalogue.ports import Port, forbidden_virtual_ip
@@ -48,7 +49,7 @@ def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
                 PORT,
                 row.name,
                 f'addresses "{text}" is not "MAC [IP...]"; text after the last valid address is ignored',
-                nbctl("lsp-set-addresses", row.name, Blank("MAC IP")),
+                nbctl("lsp-set-addresses", row.name, *with_entry(row.addresses, Blank("MAC IP"), instead_of=text)),
             )
     for text in row.port_security:
         if parse_entry(text) is None:
@@ -59,7 +60,9 @@ def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
                 PORT,
                 row.name,
                 f'port_security "{text}" is not "MAC [IP...]"; {effect}',
-                nbctl("lsp-set-port-security", row.name, Blank("MAC IP")),
+                nbctl(
+                    "lsp-set-port-security", row.name, *with_entry(row.port_security, Blank("MAC IP"), instead_of=text)
+                ),
             )
     holders = db.referrers(LogicalSwitch, "ports", ref)
     if len(holders) > 1:
@@ -205,22 +208,22 @@ def _duplicate(db: Engine, address: str, name: str, holders: Iterable[str]) -> I
         kept, own = (_holder(db, other), _holder(db, name)) if other != name else (None, None)
         if not kept or not own or (kept.kind != "router", other) > (own.kind != "router", name):
             continue
-        if kept.kind == "router" and address in own.ips:
-            # The router may be the one that is wrong, so the user must choose a new address for a VM that still uses
-            # this one.
-            own = own._replace(ips=(*own.ips, Blank("IP")))
-        if fault := duplicate_fault(address, kept, own):
+        # The router may be the one that is wrong, so the user must choose a new address for a VM that still uses this
+        # one.
+        new_ip = Blank("IP") if kept.kind == "router" else ""
+        if fault := duplicate_fault(address, kept, own, new_ip):
             problem = problem_of(db, fault)
             yield problem._replace(remedy="") if own.kind == "router" else problem
             return
 
 
 def _holder(db: Engine, name: str) -> Holder | None:
-    port = topology.switch_port(db, topology.switch_port_named(db, name) or "")
-    if port is None or not port.addresses:
+    ref = topology.switch_port_named(db, name) or ""
+    port = topology.switch_port(db, ref)
+    row = db.get(LogicalSwitchPort, ref)
+    if port is None or row is None or not port.addresses:
         return None
-    ips = tuple(network.address for addresses in port.addresses for network in (*addresses.ipv4, *addresses.ipv6))
-    return Holder(name, port.type, port.options, port.enabled, port.addresses[0].mac, ips)
+    return Holder(name, port.type, port.options, port.enabled, row.addresses)
 
 
 def _joints(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:

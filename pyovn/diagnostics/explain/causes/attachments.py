@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.catalogue.entries import with_entry
 from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.catalogue.fix import Blank, Fix, Guess
 from pyovn.catalogue.hosts import runs_controller
@@ -240,7 +241,7 @@ def without_localnet(question: Question, switch: Datapath) -> Evidence:
         return Evidence(
             fact,
             Row("Logical_Switch_Port", port.name, "addresses"),
-            (nbctl("lsp-set-addresses", port.name, "unknown"),),
+            (nbctl("lsp-set-addresses", port.name, *with_entry(port.configured_addresses, "unknown")),),
         )
     record = question.record(switch)
     ports = _router_ports(question, question.network.ports(switch.uuid))

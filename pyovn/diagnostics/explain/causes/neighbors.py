@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ipaddress import ip_address
 
+from pyovn.catalogue.entries import entries_listing, with_entry
 from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.catalogue.fix import Blank, Guess
 from pyovn.core.listing import some_of
@@ -184,7 +185,7 @@ def unlisted_machine(question: Question, leg: Leg, port: LogicalPort) -> Evidenc
 
 def _only_secured(port: LogicalPort, entries: list[str], fact: str) -> Evidence:
     """The cause for an address that these entries of a port's `port_security` have, but its `addresses` lack."""
-    remedy = nbctl("lsp-set-addresses", port.name, *dict.fromkeys([*entries, *port.addresses]))
+    remedy = nbctl("lsp-set-addresses", port.name, *dict.fromkeys([*entries, *port.configured_addresses]))
     return Evidence(fact, Row("Logical_Switch_Port", port.name, "addresses"), (remedy,))
 
 
@@ -253,6 +254,6 @@ def _other_mac(side: LogicalPort, port: LogicalPort) -> Evidence:
     """The cause if a switch's router port has a different MAC address than its peer."""
     advertised, own = (format_mac(mac_in(each.addresses)) for each in (side, port))
     fact = f"{side.name} has the MAC address {advertised}, but its router port {port.name} has {own}"
-    return Evidence(
-        fact, Row("Logical_Switch_Port", side.name, "addresses"), (nbctl("lsp-set-addresses", side.name, "router"),)
-    )
+    wrong = next(iter(entries_listing(side.configured_addresses, advertised)), None)
+    remedy = nbctl("lsp-set-addresses", side.name, *with_entry(side.configured_addresses, "router", instead_of=wrong))
+    return Evidence(fact, Row("Logical_Switch_Port", side.name, "addresses"), (remedy,))

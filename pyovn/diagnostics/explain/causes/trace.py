@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.catalogue.entries import with_further_ip
 from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.catalogue.fix import Blank
 from pyovn.core.listing import some_of
@@ -33,12 +34,14 @@ from pyovn.diagnostics.explain.causes.router_rows import peer_of, sides_of
 from pyovn.diagnostics.explain.causes.uplinks import answered_without_gateway, cut_off_router, disabled_owner
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.network.addresses import macs_in
 from pyovn.diagnostics.network.liveness import doubtful_hosts
 from pyovn.diagnostics.network.view import PHYSICAL
 from pyovn.diagnostics.network.words import nbctl
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.northd.pipeline import Stage
+from pyovn.packet.address import format_mac
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
@@ -199,5 +202,7 @@ def _no_common_family(start: End, goal: End) -> Evidence:
     if not port.addresses:
         return Evidence(fact, culprit)
     missing_family = start_family if goal.port else goal_family
-    remedy = nbctl("lsp-set-addresses", port.name, f"{port.addresses[0]} " + Blank(missing_family.upper()))
+    mac = next(map(format_mac, macs_in(port.addresses)), "")
+    entries = with_further_ip(port.configured_addresses, Blank(missing_family.upper()), mac)
+    remedy = nbctl("lsp-set-addresses", port.name, *entries)
     return Evidence(fact, culprit, (remedy,))
