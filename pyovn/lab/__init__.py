@@ -12,7 +12,7 @@ is simulated:
 
 A `LabSite` (`site.py`) is a set of hosts that run command lines. `cloud.py` builds switches, routers and VMs with
 command lines only, so topology files, the `pyovn lab` prompt and tutorials (`page/`) also work on real daemons in
-namespaces (`real/`). The northbound database is the only list of switches and ports, so `saved/` and `cloud_copy/` can
+namespaces (`real/`). Switches and ports are read from the northbound database, so `saved/` and `cloud_copy/` can
 start a lab from databases. Read `network.py`, then `node.py`.
 """
 

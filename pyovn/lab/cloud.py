@@ -1,8 +1,8 @@
 """Logical switches, routers and VMs. They are created with the command lines that an administrator would type, so
 simulated and real hosts get the same configuration.
 
-The northbound database is the only list of switches, routers and ports. So the builders work alike on the rows of any
-other program.
+Switches, routers and ports are looked up in the northbound database, so the builders also work on the rows of any other
+program.
 """
 
 from __future__ import annotations
@@ -22,12 +22,11 @@ from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.guest.routing import EVERYWHERE
 from pyovn.lab.link import describe
-from pyovn.lab.mistake import Failed, Mistake
+from pyovn.lab.mistake import Failed, Mistake, Refused, UnknownMachine
 from pyovn.lab.names import OUTSIDE, check_name, device_name
+from pyovn.lab.registry import Registry
 from pyovn.lab.site import LabSite, locked
 from pyovn.lab.switches import (
-    DHCP_KEY,
-    SUBNETS_KEY,
     LabSwitch,
     addresses_of,
     conflict,
@@ -40,6 +39,7 @@ from pyovn.lab.underlay import UPLINK
 from pyovn.lab.vm import Vm
 from pyovn.lab.vm_command import parse_vm_command
 from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 
 MAX_LISTED = 20
@@ -67,9 +67,12 @@ class Cloud(LabSite):
 
     bridge_settings = ""
     """Column settings that ovs-vsctl applies to every new bridge."""
+    _route_settings = ""
+    """Further text for the `ip route` command that gives a VM its default route."""
 
     def __init__(self) -> None:
         super().__init__()
+        self.registry = Registry(self.northbound)
         self.vms: dict[str, Vm] = {}
         self.reserved: dict[str, dict[Address, str]] = {}
         """For each switch, the addresses that are kept for VMs which do not exist yet, each with the VM's name."""
@@ -88,20 +91,22 @@ class Cloud(LabSite):
     @locked
     def switches(self) -> dict[str, LabSwitch]:
         """The logical switches by name."""
+        if not self._has_northbound():
+            return {}
         return {
-            row.name or row.uuid: self._switch_of(row) for row in rows_of(self.northbound(), nb.LogicalSwitch).values()
+            row.name or row.uuid: self.registry.switch_of(row)
+            for row in rows_of(self.northbound(), nb.LogicalSwitch).values()
         }
 
     @property
     @locked
     def routers(self) -> dict[str, str]:
         """For each logical router, the name of its preferred gateway host, or "" if it has none."""
+        if not self._has_northbound():
+            return {}
         return {
             row.name or row.uuid: self._gateway_of(row) for row in rows_of(self.northbound(), nb.LogicalRouter).values()
         }
-
-    def _switch_of(self, row: nb.LogicalSwitch) -> LabSwitch:
-        return LabSwitch(self.northbound, row.name or row.uuid, row.uuid)
 
     def _gateway_of(self, router: nb.LogicalRouter) -> str:
         northbound = self.northbound()
@@ -127,14 +132,14 @@ class Cloud(LabSite):
         rows = [every[name]] if name in every else rows_with(northbound, nb.LogicalSwitch, "name", name)
         rows = rows or [row for row in every.values() if label(nb.LogicalSwitch, row.external_ids) == name]
         if len(rows) > 1:
-            raise Mistake(
+            raise Refused(
                 f"{len(rows)} switches have the name {name}; "
                 f"name one by its UUID: {some_of([row.uuid for row in rows])}"
             )
         if not rows:
             shown = switch if isinstance(switch, str) else switch.name
-            raise Mistake(f"there is no switch {shown}; the switches are {listed(self.switches) or 'none yet'}")
-        return self._switch_of(rows[0])
+            raise Refused(f"there is no switch {shown}; the switches are {listed(self.switches) or 'none yet'}")
+        return self.registry.switch_of(rows[0])
 
     @locked
     def find_port(self, name: str) -> nb.LogicalSwitchPort:
@@ -151,7 +156,7 @@ class Cloud(LabSite):
         northbound = self.northbound()
         for row in rows_with(northbound, nb.LogicalSwitchPort, "name", port):
             for switch in owners_of_port(northbound, nb.LogicalSwitch, row.uuid):
-                return self._switch_of(switch)
+                return self.registry.switch_of(switch)
         return LabSwitch(self.northbound, "")
 
     def names(self) -> list[str]:
@@ -167,7 +172,7 @@ class Cloud(LabSite):
         if name in self.vms:
             return self.vms[name]
         if name not in self.shells():
-            raise Mistake(f"there is no host or VM {name}; the hosts and VMs are {listed(self.names())}")
+            raise UnknownMachine(f"there is no host or VM {name}; the hosts and VMs are {listed(self.names())}")
         return self._physical(name)
 
     def _physical(self, name: str) -> Vm:
@@ -175,7 +180,7 @@ class Cloud(LabSite):
         no_switch = LabSwitch(self.northbound, "")
         if name in self.addresses:
             return Vm(self, name, name, no_switch, "", (parse_address(self.addresses[name]),), device=UPLINK)
-        switch = self.switches.get(name) if name == OUTSIDE and self._has_northbound() else None
+        switch = self.switches.get(name) if name == OUTSIDE else None
         addresses = () if switch is None else switch.numbered(1)
         return Vm(self, name, name, no_switch, "", addresses, device="eth0")
 
@@ -248,12 +253,17 @@ class Cloud(LabSite):
             reasons.append(answer["sentence"] if answer["certain"] else f"unknown: {answer['sentence']}")
         return "; ".join(reasons)
 
-    def _check_new_name(self, name: str) -> None:
-        """Raise `Mistake` unless a new switch, router or port of the lab can have this name."""
-        self._check_machine_name(name)
-        northbound = self.northbound()
-        if any(rows_with(northbound, table, "name", name) for table in (nb.LogicalSwitch, nb.LogicalRouter)):
+    def _check_new_name(self, name: str, table: type[Table], remedy: str = "choose another name") -> None:
+        """Raise `Mistake` unless a new switch, router or port of the lab can have this name.
+
+        The lab's own things share one set of names. Another program's row conflicts only within its table, as in OVN.
+        """
+        check_name(name)
+        is_own_vm = name in self.vms and self.vms[name].is_routed_by_lab
+        if is_own_vm or name in self.addresses or self.registry.is_own(name):
             raise Mistake(f"{name} exists already; choose another name")
+        if rows_with(self.northbound(), table, "name", name):
+            raise Refused(f"{name} exists already; {remedy}")
 
     def _check_machine_name(self, name: str) -> None:
         check_name(name)
@@ -276,16 +286,18 @@ class Cloud(LabSite):
 
         Routers and VMs get addresses from its subnets. With `dhcp`, VMs obtain their IPv4 addresses by DHCP.
         """
-        self._check_new_name(name)
-        planned = LabSwitch(self.northbound, name, planned=tuple(map(parse_subnet, subnets)))
-        return self._add_switch(planned, self._offer_dhcp(planned) if dhcp else "")
+        self._check_new_name(name, nb.LogicalSwitch)
+        switch = LabSwitch(self.northbound, name, planned=tuple(map(parse_subnet, subnets)))
+        if dhcp:
+            switch.dhcp = self._offer_dhcp(switch)
+        self._add_switch(switch)
+        return switch
 
-    def _add_switch(self, planned: LabSwitch, dhcp: str = "", *further_commands: str) -> LabSwitch:
-        notes = {SUBNETS_KEY: " ".join(map(str, planned.subnets)), DHCP_KEY: dhcp}
-        settings = [f"external_ids:{key}={json.dumps(value)}" for key, value in notes.items() if value]
-        noting = ["--", "set", "Logical_Switch", planned.name, *settings] if settings else []
-        self.nbctl("ls-add", planned.name, *noting, *further_commands)
-        return self.find_switch(planned.name)
+    def _add_switch(self, switch: LabSwitch, *further_commands: str) -> None:
+        """Create the row of a planned switch."""
+        self.nbctl("ls-add", switch.name, *further_commands)
+        switch.uuid = self.find_switch(switch.name).uuid
+        self.registry.own_switches[switch.uuid] = switch
 
     def _offer_dhcp(self, switch: LabSwitch) -> str:
         subnet = next((subnet for subnet in switch.subnets if subnet.version == 4 and subnet.num_addresses > 2), None)
@@ -345,10 +357,10 @@ class Cloud(LabSite):
         if not switch:
             raise Mistake(f"VM {name} needs a switch, or an existing port")
         logical_switch = self.find_switch(switch)
-        self._check_new_name(name)
-        if rows_with(self.northbound(), nb.LogicalSwitchPort, "name", name):
-            raise Mistake(f"a port {name} exists already; choose another name, or start the VM on it with port={name}")
+        self._check_new_name(name, nb.LogicalSwitchPort, f"choose another name, or start the VM on it with port={name}")
         host = self._choose_host(host)
+        if name in self.vms and self.vms[name].host == host:
+            raise Refused(f"{name} exists already on {host}; choose another name")
         # A VM keeps its addresses when its port is deleted.
         in_use = [each for vm in self.vms.values() if vm.switch == logical_switch for each in vm.addresses]
         reserved = [*self.reserved.get(logical_switch.name, {}), *in_use]
@@ -383,7 +395,7 @@ class Cloud(LabSite):
         host = host or min(self.hosts_for_vms(), key=lambda name: (name in self.stopped, loads[name]))
         self.check_host(host)
         if host in self.stopped:
-            raise Mistake(f"host {host} is off; start it, or choose another")
+            raise Refused(f"host {host} is off; start it, or choose another")
         return host
 
     def hosts_for_vms(self) -> Sequence[str]:
@@ -518,7 +530,7 @@ class Cloud(LabSite):
             gateways = (self.gateway_in(vm.switch, subnet) for subnet in subnets)
             gateway = next(filter(None, gateways), None)
             if gateway is not None:
-                self.must(vm.host, f"ip -n {vm.namespace} route replace default via {gateway}")
+                self.must(vm.host, f"ip -n {vm.namespace} route replace default via {gateway}{self._route_settings}")
 
     def gateway_in(self, switch: LabSwitch, subnet: Subnet) -> Address | None:
         """The default gateway for the VMs in a subnet of a switch."""
@@ -531,7 +543,7 @@ class Cloud(LabSite):
         With an `outside` address, such as 172.16.0.10/24, the router also connects to the physical network `outside`
         through the host `gateway`, with SNAT. An external machine there has the network's first address.
         """
-        self._check_new_name(name)
+        self._check_new_name(name, nb.LogicalRouter)
         connected = [self.find_switch(switch) for switch in switches]
         beyond = [self._outside(name, outside)] if outside else []
         self.check_host(gateway or self.hosts()[0])
@@ -544,19 +556,30 @@ class Cloud(LabSite):
                     f"router {name} cannot tell {one.name} from {other.name}, whose subnets overlap; change one of them"
                 )
         self.nbctl("lr-add", name)
+        self.registry.own_routers.add(name)
         for switch in connected:
-            self._connect(name, switch, switch.free_addresses() if switch.gateways else switch.numbered(1))
+            self._connect(name, switch, switch.numbered(1) if self._awaits_gateway(switch) else switch.free_addresses())
         for physical in beyond:
             self._leave(
                 name, connected, physical, parse_address(outside.partition("/")[0]), gateway or self.hosts()[-1]
             )
+
+    def _awaits_gateway(self, switch: LabSwitch) -> bool:
+        """Whether the lab's next router becomes the gateway of a switch.
+
+        The lab's own switches keep their first addresses for it, even if another program has added a router.
+        """
+        if not switch.gateways:
+            return True
+        is_own = switch.uuid in self.registry.own_switches and switch.name != OUTSIDE
+        return is_own and switch.owners.keys().isdisjoint(switch.numbered(1))
 
     def _connect(self, router: str, switch: LabSwitch, addresses: tuple[Address, ...]) -> None:
         """Connect a switch to a router. The first router of a switch becomes the gateway of its VMs."""
         port = f"{router}-{switch.name}"
         mac = mac_for(addresses)
         switch.check_free(router, *addresses, mac)
-        is_first = not switch.gateways
+        is_first = self._awaits_gateway(switch)
         self.nbctl(
             "lrp-add",
             router,
@@ -595,9 +618,7 @@ class Cloud(LabSite):
         """
         if not physical.uuid:
             self.connect_outside(physical.with_length(physical.numbered(1))[0])
-            physical = self._add_switch(
-                physical, "", "--", "lsp-add-localnet-port", OUTSIDE, f"{OUTSIDE}-wire", OUTSIDE
-            )
+            self._add_switch(physical, "--", "lsp-add-localnet-port", OUTSIDE, f"{OUTSIDE}-wire", OUTSIDE)
         self._connect(router, physical, (own,))
         self.nbctl("lrp-set-gateway-chassis", f"{router}-{OUTSIDE}", gateway)
         self.nbctl("lr-route-add", router, str(EVERYWHERE[own.version]), str(physical.numbered(1)[0]))

@@ -11,10 +11,11 @@ from pyovn.lab.central import Central
 from pyovn.lab.cloud import Cloud
 from pyovn.lab.frames import CapturedFrames
 from pyovn.lab.guest import Guest
+from pyovn.lab.guest.routing import FROM_LAB
 from pyovn.lab.lan import Lan
 from pyovn.lab.link import Link, change
 from pyovn.lab.machine import Machine
-from pyovn.lab.mistake import Mistake
+from pyovn.lab.mistake import Mistake, NoCentralNode
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.programs import ovn_tools
 from pyovn.lab.shell import Outcome
@@ -37,6 +38,8 @@ ELECTION_S = 6.0
 
 class Network(Cloud):
     """A simulated network: nodes connected by an underlay, which share one simulated clock."""
+
+    _route_settings = f" proto {FROM_LAB}"
 
     def __init__(self, *, seed: int = 0) -> None:
         super().__init__()
@@ -161,7 +164,7 @@ class Network(Cloud):
     def _central(self) -> Central:
         central = self.nodes[self.hosts()[0]].central if self.nodes else None
         if central is None:
-            raise Mistake("the network has no central node yet; add one with node(NAME, ADDRESS, central=True)")
+            raise NoCentralNode("the network has no central node yet; add one with node(NAME, ADDRESS, central=True)")
         return central
 
     def northbound(self) -> Database:

@@ -1,6 +1,6 @@
 """The lab's view of logical switches and their ports.
 
-It keeps no list of its own, and reads everything from the northbound database.
+A switch remembers what the lab has built it with, and reads everything else from the northbound database.
 """
 
 from __future__ import annotations
@@ -15,18 +15,13 @@ from typing import TypeVar, cast
 
 from pyovn.lab.addressing import Subnet
 from pyovn.lab.guest.packets import Address
-from pyovn.lab.mistake import Mistake
+from pyovn.lab.mistake import Mistake, Refused
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 
 T = TypeVar("T", bound=Table)
 
-SUBNETS_KEY = "lab-subnets"
-DHCP_KEY = "lab-dhcp"
-"""The keys of a switch's `external_ids` in which the lab's builders note its subnets, and the DHCP options for new
-ports.
-"""
 USUAL_LENGTH = {4: 24, 6: 64}
 """The prefix length that a VM assumes if no row names its subnet."""
 
@@ -83,7 +78,7 @@ def prefix_lengths_of(port: nb.LogicalSwitchPort) -> dict[Address, int]:
     return lengths
 
 
-def _subnets_in(texts: Iterable[str]) -> list[Subnet]:
+def subnets_in(texts: Iterable[str]) -> list[Subnet]:
     subnets = []
     for text in texts:
         with suppress(ValueError):
@@ -96,15 +91,14 @@ class _Facts:
     """The contents of a switch at one moment."""
 
     subnets: tuple[Subnet, ...] = ()
-    dhcp: str = ""
     physical_network: str = ""
     routers: dict[Address, str] = field(default_factory=dict)
     """The MAC address for each address of a router on the switch."""
     owners: dict[Address | str, str] = field(default_factory=dict)
 
 
-def _read_facts(northbound: Database, switch: nb.LogicalSwitch) -> _Facts:
-    facts = _Facts(dhcp=switch.external_ids.get(DHCP_KEY, ""))
+def _read_facts(northbound: Database, switch: nb.LogicalSwitch, planned: tuple[Subnet, ...]) -> _Facts:
+    facts = _Facts(planned)
     ports = rows_of(northbound, nb.LogicalSwitchPort)
     options_in_use: set[str] = set()
     networks: list[str] = []
@@ -118,15 +112,16 @@ def _read_facts(northbound: Database, switch: nb.LogicalSwitch) -> _Facts:
             mac, addresses = addresses_of(port)
             facts.owners.update(dict.fromkeys((mac, *addresses), port.name))
 
-    stated = switch.external_ids.get(SUBNETS_KEY, "").split()
-    if not stated:
-        dhcp_rows = rows_of(northbound, nb.DHCPOptions)
-        stated += sorted(networks)
-        stated += sorted(dhcp_rows[uuid].cidr for uuid in options_in_use)
-        stated.append(switch.other_config.get("subnet", ""))
-        if prefix := switch.other_config.get("ipv6_prefix"):
-            stated.append(f"{prefix.partition('/')[0]}/64")
-    subnets = dict.fromkeys(_subnets_in(stated))
+    if planned:
+        return facts
+
+    dhcp_rows = rows_of(northbound, nb.DHCPOptions)
+    stated = sorted(networks)
+    stated += sorted(dhcp_rows[uuid].cidr for uuid in options_in_use)
+    stated.append(switch.other_config.get("subnet", ""))
+    if prefix := switch.other_config.get("ipv6_prefix"):
+        stated.append(f"{prefix.partition('/')[0]}/64")
+    subnets = dict.fromkeys(subnets_in(stated))
     facts.subnets = tuple(subnet for subnet in subnets if subnet.version == 4 or not subnet.is_link_local)
     return facts
 
@@ -154,7 +149,10 @@ class LabSwitch:
         self.name = name
         self.uuid = uuid
         self._northbound = northbound
-        self._planned = planned
+        self.planned = planned
+        """The subnets that the lab has built it with."""
+        self.dhcp = ""
+        """The UUID of the DHCP options for new ports, if the lab has built the switch with DHCP."""
         self._facts = _Facts()
         self._read_at: tuple[Database, str] | None = None
 
@@ -162,7 +160,7 @@ class LabSwitch:
         return isinstance(other, LabSwitch) and (self.name, self.uuid) == (other.name, other.uuid)
 
     def __hash__(self) -> int:
-        return hash((self.name, self.uuid))
+        return hash(self.uuid)
 
     def __repr__(self) -> str:
         return f"LabSwitch({self.name!r})"
@@ -176,7 +174,7 @@ class LabSwitch:
         ):
             self._read_at = northbound, northbound.last_transaction_id
             row = rows_of(northbound, nb.LogicalSwitch).get(self.uuid)
-            self._facts = _Facts(self._planned) if row is None else _read_facts(northbound, row)
+            self._facts = _Facts(self.planned) if row is None else _read_facts(northbound, row, self.planned)
         return self._facts
 
     @property
@@ -185,11 +183,6 @@ class LabSwitch:
         `other_config`.
         """
         return self._now().subnets
-
-    @property
-    def dhcp(self) -> str:
-        """The uuid of the DHCP options for new ports, if the lab has created the switch with DHCP."""
-        return self._now().dhcp
 
     @property
     def physical_network(self) -> str:
@@ -281,4 +274,4 @@ class LabSwitch:
 
 
 def conflict(address: Address | str, owner: str, other: str) -> Mistake:
-    return Mistake(f"{address} is needed by both {owner} and {other}; give one of them another address")
+    return Refused(f"{address} is needed by both {owner} and {other}; give one of them another address")

@@ -1,9 +1,10 @@
 """Builds the network of a tutorial from the page's `topology` block.
 
 node node1 192.168.209.110 central           a chassis, here with the central databases
-node node2 192.168.209.111 node node4 192.168.209.120 central shared the central node of another availability zone, with
-the interconnection databases machine client a physical machine without a switch lan outside node1:ens9 client:eth0 a
-physical network that connects these devices
+node node2 192.168.209.111
+node node4 192.168.209.120 central shared    the central node of another zone, with the interconnection databases
+machine client                               a physical machine without a switch
+lan outside node1:ens9 client:eth0           a physical network that connects these devices
 """
 
 from __future__ import annotations

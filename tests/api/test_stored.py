@@ -81,6 +81,15 @@ def test_stored_lab_resumes_with_its_uuids_cables_and_acls(tmp_path):
     assert "ACL" in vm1.request(vm2, 22).why
 
 
+@pytest.mark.parametrize("release", ["26.3.10", "26.3.11"])
+def test_switch_of_a_saved_lab_keeps_its_subnet_and_dhcp(tmp_path, release):
+    path = tmp_path / "switch.lab"
+    path.write_bytes(gzip.decompress((DATA / f"switch-{release}.lab.gz").read_bytes()))
+    net = load(path)
+    net.nbctl("clear", "Logical_Switch", "red", "external_ids")
+    assert str(net.vm("a", "red").guest.dhcp.address) == "10.0.0.2/25"
+
+
 @pytest.mark.parametrize("stored", RESTART["connections"], ids=["translated tcp", "udp over ipv6"])
 def test_conntrack_record_of_an_earlier_release_keeps_its_tuples_mark_and_label(stored):
     (found,) = unpack(pack([record.read_record(bytes.fromhex(stored["record"]), 0.0)]), 0.0)

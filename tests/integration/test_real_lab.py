@@ -79,9 +79,6 @@ def test_real_lab_asks_for_confirmation(topology):
         [*LAB, str(topology)], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=ENOUGH_S, check=False
     )
     assert done.returncode == 1
-    assert (
-        """  node1# ovn-nbctl ls-add web -- set Logical_Switch web 'external_ids:lab-subnets="10.0.0.0/24"'\n"""
-        in done.stderr
-    )
+    assert "  node1# ovn-nbctl ls-add web\n" in done.stderr
     assert "namespaces for each of: node1, outside." in done.stderr
     assert "--yes" in done.stderr

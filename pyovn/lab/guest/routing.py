@@ -17,6 +17,8 @@ Network: TypeAlias = IPv4Network | IPv6Network
 CONNECTED_METRIC = 256
 """The metric of directly connected IPv6 routes."""
 EVERYWHERE = {4: ip_network("0.0.0.0/0"), 6: ip_network("::/0")}
+FROM_LAB = "lab"
+"""The origin of a default route that the lab has given to a VM. It yields to one that the user adds."""
 LINK_LOCAL = IPv6Network("fe80::/64")
 
 
@@ -33,7 +35,7 @@ class Route(NamedTuple):
     network: Network
     via: Address | None = None
     origin: str = "boot"
-    """The route's origin: `kernel` for an address's own network, `dhcp`, `ra`, `static`, or `boot` for an
+    """The route's origin: `kernel` for an address's own network, `dhcp`, `ra`, `static`, `FROM_LAB`, or `boot` for an
     administrator.
     """
     metric: int = 0

@@ -8,7 +8,7 @@ from typing import Any
 from pyovn.core.machine import NEVER
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.packets import Address, address
-from pyovn.lab.guest.routing import CONNECTED_METRIC, EVERYWHERE, Network, Route
+from pyovn.lab.guest.routing import CONNECTED_METRIC, EVERYWHERE, FROM_LAB, Network, Route
 from pyovn.lab.net_tools.ip_view import INCOMPLETE, SHOW, IpError, Record, View, settings
 from pyovn.lab.shell.arguments import unsupported
 
@@ -21,7 +21,7 @@ VALUES = {
     **dict.fromkeys(("add", "append", "change", "replace"), ("via", "dev", "metric", "proto", "src", "scope", "table")),
 }
 """The keywords that each subcommand accepts with a value."""
-UNNAMED = ("boot", "dhcp")
+UNNAMED = ("boot", "dhcp", FROM_LAB)
 """Routes with these origins are printed without `proto`."""
 
 
@@ -95,10 +95,20 @@ def _add(view: View, new: Route, values: dict[str, str], command: str) -> None:
         raise unsupported("a source other than the device's first address")
     if values.get("scope") not in (None, "link" if new.via is None else "global"):
         raise unsupported(f"scope {values['scope']} for this route")
-    held = [(each.network, each.metric) for other in view.guests() for each in other.stack.routing.added]
-    if command == "add" and (new.network, new.metric) in held:
-        raise IpError("RTNETLINK answers: File exists", 2)
+    if command == "add":
+        _make_room(view, new)
     guest.stack.routing.add(new)
+
+
+def _make_room(view: View, new: Route) -> None:
+    """Remove the lab's route with the same network and metric. Any other such route is an error."""
+    routings = [guest.stack.routing for guest in view.guests()]
+    held = [each for routing in routings for each in routing.added]
+    rivals = [each for each in held if (each.network, each.metric) == (new.network, new.metric)]
+    if any(each.origin != FROM_LAB for each in rivals):
+        raise IpError("RTNETLINK answers: File exists", 2)
+    for routing in routings:
+        routing.added = [each for each in routing.added if each not in rivals]
 
 
 def _flush(view: View, wanted: str, name: str) -> None:

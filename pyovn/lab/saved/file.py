@@ -23,6 +23,7 @@ class SavedRoute(Struct, omit_defaults=True):
     network: str
     via: str = ""
     metric: int = 0
+    origin: str = "boot"
 
 
 class SavedDevice(Struct, omit_defaults=True):
@@ -79,6 +80,13 @@ class SavedVm(Struct, omit_defaults=True):
     is_routed_by_lab: bool = True
 
 
+class SavedSwitch(Struct, omit_defaults=True):
+    uuid: str
+    subnets: list[str] = []
+    dhcp: str = ""
+    """The UUID of the DHCP options for new ports."""
+
+
 class SavedCopy(Struct, omit_defaults=True):
     """The state of a copy of a cloud that its databases do not show."""
 
@@ -95,6 +103,9 @@ class SavedLab(Struct, omit_defaults=True):
     copy: SavedCopy | None = None
     topology: dict[str, Any] | None = None
     """The contents of the topology file that describes this lab, if it began as one."""
+    switches: list[SavedSwitch] = []
+    routers: list[str] = []
+    """The switches, and the names of the routers, that the lab has built."""
 
 
 class _Header(Struct):

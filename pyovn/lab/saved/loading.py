@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from ipaddress import ip_address, ip_interface, ip_network
 from typing import TypeVar
@@ -18,10 +18,12 @@ from pyovn.lab.machine import Machine
 from pyovn.lab.mistake import Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.node import Node
-from pyovn.lab.saved.file import SavedDevice, SavedLab, SavedMachine, SavedVm
+from pyovn.lab.saved.file import SavedDevice, SavedLab, SavedMachine, SavedSwitch, SavedVm
+from pyovn.lab.switches import LabSwitch, rows_of, subnets_in
 from pyovn.lab.underlay import UPLINK
 from pyovn.lab.vm import Vm
 from pyovn.ovsdb.errors import OvsdbError
+from pyovn.schemas import nb
 
 N = TypeVar("N", bound=Network)
 
@@ -65,6 +67,7 @@ def _start(lab: SavedLab, network: Network, progress: Callable[[str], None]) -> 
     network.wait(0)
     for saved in lab.machines:
         _configure_devices(network.host(saved.name), saved, devices[saved.name])
+    _restore_registry(lab, network)
     for vm in lab.vms:
         network.vms[vm.name] = _vm_of(network, vm)
     network.settle()
@@ -167,8 +170,23 @@ def _configure(guest: Guest, saved: SavedDevice) -> None:
         routing.assign(ip_interface(address))
     for route in saved.routes:
         via = ip_address(route.via) if route.via else None
-        routing.add(Route(ip_network(route.network), via, metric=route.metric))
+        routing.add(Route(ip_network(route.network), via, route.origin, route.metric))
     guest.wake()
+
+
+def _restore_registry(lab: SavedLab, network: Network) -> None:
+    network.registry.own_routers.update(lab.routers)
+    for saved in (*_switches_noted_in_rows(network), *lab.switches):
+        switch = LabSwitch(network.northbound, "", saved.uuid, tuple(subnets_in(saved.subnets)))
+        switch.dhcp = saved.dhcp
+        network.registry.own_switches[saved.uuid] = switch
+
+
+def _switches_noted_in_rows(network: Network) -> Iterator[SavedSwitch]:
+    """The lab's switches in a file of 26.3.10, which described them in their `external_ids`."""
+    for row in rows_of(network.northbound(), nb.LogicalSwitch).values():
+        if subnets := row.external_ids.get("lab-subnets"):
+            yield SavedSwitch(row.uuid, subnets.split(), row.external_ids.get("lab-dhcp", ""))
 
 
 def _vm_of(network: Network, saved: SavedVm) -> Vm:

@@ -11,7 +11,18 @@ from pyovn.lab.link import describe
 from pyovn.lab.machine import Machine
 from pyovn.lab.network import Network
 from pyovn.lab.node import Node
-from pyovn.lab.saved.file import FORMAT, VERSION, DeviceKind, SavedDevice, SavedLab, SavedMachine, SavedRoute, SavedVm
+from pyovn.lab.saved.file import (
+    FORMAT,
+    VERSION,
+    DeviceKind,
+    SavedDevice,
+    SavedLab,
+    SavedMachine,
+    SavedRoute,
+    SavedSwitch,
+    SavedVm,
+)
+from pyovn.lab.switches import LabSwitch
 from pyovn.lab.vm import Vm
 from pyovn.ovsdb.storage.record import snapshot
 from pyovn.schemas import nb, sb, vswitch
@@ -23,7 +34,13 @@ LOG_DIRECTORY = "/var/log/"
 def describe_network(network: Network) -> SavedLab:
     machines = [_describe_machine(network, network.host(name)) for name in (*network.nodes, *network.machines)]
     vms = [_describe_vm(vm) for vm in network.vms.values()]
-    return SavedLab(FORMAT, VERSION, machines, network.now, vms)
+    switches = [_describe_switch(switch) for switch in network.registry.own_switches.values()]
+    routers = sorted(network.registry.own_routers)
+    return SavedLab(FORMAT, VERSION, machines, network.now, vms, switches=switches, routers=routers)
+
+
+def _describe_switch(switch: LabSwitch) -> SavedSwitch:
+    return SavedSwitch(switch.uuid, [str(subnet) for subnet in switch.planned], switch.dhcp)
 
 
 def _describe_vm(vm: Vm) -> SavedVm:
@@ -101,7 +118,7 @@ def _describe_device(network: Network, machine: Machine, device: Guest) -> Saved
     saved.addresses = [str(interface) for interface in static]
     for route in routing.added:
         if route.origin not in ("dhcp", "ra"):
-            saved.routes.append(SavedRoute(str(route.network), str(route.via or ""), route.metric))
+            saved.routes.append(SavedRoute(str(route.network), str(route.via or ""), route.metric, route.origin))
     saved.dhcp4 = device.stack.leases.v4 is not None
     saved.dhcp6 = device.stack.leases.v6 is not None
 
