@@ -176,7 +176,7 @@ def test_look_ups_see_no_half_of_a_concurrent_change(ovn, ovn_sockets, monkeypat
     ovn.switch("green")
     insert = {"op": "insert", "table": "Logical_Switch", "row": {"name": "blue"}}
     client = threading.Thread(target=call, args=(ovn_sockets.northbound, "transact", "OVN_Northbound", insert))
-    switch_of = ovn._switch_of
+    switch_of = ovn.registry.switch_of
 
     def interrupted(row):
         if client.ident is None:
@@ -184,7 +184,7 @@ def test_look_ups_see_no_half_of_a_concurrent_change(ovn, ovn_sockets, monkeypat
             client.join(0.5)
         return switch_of(row)
 
-    monkeypatch.setattr(ovn, "_switch_of", interrupted)
+    monkeypatch.setattr(ovn.registry, "switch_of", interrupted)
     assert set(ovn.switches) == {"red", "green"}
     client.join(PATIENCE_S)
     assert set(ovn.switches) == {"red", "green", "blue"}
