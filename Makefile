@@ -25,7 +25,7 @@ BUILT := build/compiled-O$(or $(PYOVN_OPT_LEVEL),2)$(if $(findstring sanitize,$(
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-previous test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
+.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-previous test-previous-quick test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -123,12 +123,17 @@ soak: $(VENV)/.developing system  ## Run a cloud under faults for an hour, as ro
 	sh tests/clouds/soak/install.sh $(PREVIOUS)
 	PYTHONDONTWRITEBYTECODE= tests/clouds/enter.sh $(BIN)/python -m tests.clouds.soak --previous $(VENV)/release-$(PREVIOUS) $(SOAK)
 
-# The previous release's commands and stored data, with both releases. PYTEST_ADDOPTS='-k doctor' chooses some.
+# The previous release's commands and stored data, with both releases, and the earlier releases' own tests.
+# PYTEST_ADDOPTS='-k doctor' chooses some.
 test-previous: $(VENV)/.developing system  ## Compare with the previous release, as root
 	sh tests/clouds/soak/install.sh $(PREVIOUS)
 	PYOVN_PREVIOUS=$(PREVIOUS) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest tests/previous
 	PYOVN_EARLIER=$(CURDIR)/$(VENV)/release-$(PREVIOUS)/bin PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest \
 	    tests/integration/test_gateway_upgrade.py -k earlier_release
+
+# The part of test-previous that CI runs. It needs git's history, but not root.
+test-previous-quick: $(VENV)/.developing  ## Run some of the earlier releases' own tests on this code
+	$(PYTEST) --dist load tests/previous/test_released_tests.py::test_sample_for_ci
 
 # The Debian package, in dist/. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
 deb:  ## Build the Debian package

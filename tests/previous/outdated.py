@@ -1,0 +1,80 @@
+"""The tests of earlier releases that rely on something that docs/api.md does not promise.
+
+The only valid reasons are wording, internals, a wrong result, and an addition such as a new JSON key. Any other failure
+is a broken promise. Prefer an edit to leaving a test out, because the rest of the test then still runs.
+"""
+
+from typing import NamedTuple
+
+
+class Edit(NamedTuple):
+    file: str
+    old: str
+    new: str
+    reason: str
+
+
+_TUNING = "Internals: a constant for tuning has moved, and only functions and classes are promised."
+_PRIVATE = "Internals: it replaces a private method, which has moved."
+_CLOCK = "Internals: its fake clock advances with each reading, so it depends on how often the server reads the clock."
+
+EDITS = {
+    "26.3.10": (
+        Edit("lab/test_sockets.py", "ovn._switch_of", "ovn.registry.switch_of", _PRIVATE),
+        Edit("lab/test_sockets.py", 'ovn, "_switch_of"', 'ovn.registry, "switch_of"', _PRIVATE),
+    ),
+    "26.3.9": (
+        Edit("ovsdb/test_crowd.py", "server import DOWNLOAD_S", "scheduler import DOWNLOAD_S", _TUNING),
+        Edit("ovsdb/test_overloaded_server.py", "server import SHARE_NS", "scheduler import SHARE_NS", _TUNING),
+        Edit("ovsdb/test_server.py", "server import ENOUGH", "scheduler import MAX_OUTPUT_BYTES as ENOUGH", _TUNING),
+        Edit("query/test_cell.py", "DIRTY, FEW,", "DIRTY, MAX_TUPLE_READERS as FEW,", _TUNING),
+        Edit("ovsdb/test_crowd.py", "SHARE_NS // 4", "SHARE_NS // 3 + 1", _CLOCK),
+        Edit("ovsdb/test_overloaded_server.py", "SHARE_NS * 2 // 3", "SHARE_NS", _CLOCK),
+        Edit(
+            "cli/beside.py",
+            'if method == "monitor":',
+            'if method == "list_watched": raise ServerError("unknown method")\n        if method == "monitor":',
+            "Internals: this mock of a server takes an unknown method for a transaction, which no server does.",
+        ),
+        Edit(
+            "cli/test_problems.py",
+            '"fix": ',
+            '"guesses": [], "blanks": [], "fix": ',
+            "An addition: the JSON has two more keys.",
+        ),
+        Edit(
+            "lab/test_prompt.py",
+            'complete("vm") == [',
+            'complete("vm") == ["vm", ',
+            "An addition: the prompt has the command `vm`.",
+        ),
+        Edit(
+            "schemas/test_schemas.py",
+            "table.__doc__.endswith",
+            "table.__doc__.rstrip().endswith",
+            "Wording: a docstring now ends with a line break.",
+        ),
+    ),
+}
+"""For each release, the replacements in its files below `tests/`."""
+
+LEFT_OUT = {
+    "26.3.9": {
+        "api/test_listing.py::test_version_option_prints_the_package_version_and_the_git_commit": (
+            "Wording: `pyovn --version` now begins with pyovn's own version."
+        ),
+        "docs/test_examples.py::test_troubleshooting_guide_shows_real_output": (
+            "Wording: `problems` now labels guesses, and describes an unbound port in other words."
+        ),
+        "lab/test_fixture.py::test_lab_sockets_can_be_stopped_after_their_thread_has_ended": (
+            "Internals: it constructs `LabSockets` itself."
+        ),
+        "cli/test_problems.py::test_problems_reports_an_unbound_port_only_with_the_matching_southbound_database": (
+            "Wording: `problems` describes an unbound port in other words."
+        ),
+        "ovsdb/test_crowd.py::test_history_does_not_keep_thousands_of_versions_of_a_large_set": (
+            "Internals: it lowers a constant, but another one now limits the history's size in bytes."
+        ),
+    },
+}
+"""For each release, the tests that do not run, with the reasons."""
