@@ -16,6 +16,7 @@ from pyovn.core.failure import log_skipped
 from pyovn.core.machine import NEVER
 from pyovn.openflow.channel import Channel, LocalChannel, channel_pair
 from pyovn.openflow.versions import VERSION_NAMES, VERSIONS
+from pyovn.ovsdb.client.missing_columns import MissingColumns
 from pyovn.ovsdb.store import Pending, Store
 from pyovn.schemas.vswitch import OpenvSwitch
 from pyovn.vswitch.config import addresses, bridges, collectors, ct_zones, fail_open, interfaces, link_protocols
@@ -94,6 +95,7 @@ class Switch:
         """
         self.packet_ins = 0
         """The number of packet-ins that received packets have caused."""
+        self._missing_columns = MissingColumns()
         self._pending: Pending | None = None
         self._news = True
         self._wanted_datapath = UseDatapath("")
@@ -394,6 +396,7 @@ class Switch:
         applied.unreported |= self.ofproto.liveness.news
         self.ofproto.liveness.news.clear()
         operations = report(applied, self.store, counters=self._has_counted, is_in_force=not self.is_host_busy())
+        operations = self._missing_columns.leave_out(operations, self.store.schema)
         self._news = self._has_counted = self._is_refused = False
         self._pause_ends = now + REPORT_PAUSE_S
         if operations:

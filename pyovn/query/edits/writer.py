@@ -16,6 +16,7 @@ from math import ceil
 from typing import Generic, NamedTuple, TypeVar
 
 from pyovn.core.machine import NEVER
+from pyovn.ovsdb.client.missing_columns import MissingColumns
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Operation, Update
 from pyovn.ovsdb.store import Pending, Store
 
@@ -72,6 +73,7 @@ class Writer(Generic[U]):
         self.store = store
         self._units = units
         self._log = log
+        self._missing_columns = MissingColumns()
         self.count = 0
         """The number of transactions sent."""
         self._sent: list[tuple[Pending, Sequence[U]]] = []
@@ -150,10 +152,11 @@ class Writer(Generic[U]):
             self._refused = {name: refusal for name, refusal in self._refused.items() if name in named}
             retried = [named[name] for name, refusal in self._refused.items() if refusal.again_at <= now]
             wanted = [unit for name, unit in named.items() if name not in self._refused]
+        count_before = self.count
         self._transact(wanted)
         for unit in retried:
             self._transact([unit])
-        return bool(wanted or retried)
+        return self.count != count_before
 
     def due(self, now: float) -> float:
         """The time of the next retry; `NEVER` while a transaction is in progress or no retry is planned."""
@@ -163,8 +166,11 @@ class Writer(Generic[U]):
         return min((at for at in times if at > now), default=NEVER)
 
     def _transact(self, units: Sequence[U]) -> None:
-        if units:
-            self._sent.append((self.store.transact(list(self._units.operations(units))), units))
+        if not units:
+            return
+        operations = self._missing_columns.leave_out(self._units.operations(units), self.store.schema)
+        if operations:
+            self._sent.append((self.store.transact(operations), units))
             self.count += 1
 
     def _read_results(self, now: float) -> list[Sequence[U]]:

@@ -97,6 +97,7 @@ def test_corrected_row_is_written_with_the_others(store):
 class Deaf:
     """A database that cannot be reached."""
 
+    schema = None
     connected = False
 
     def transact(self, operations):
@@ -141,6 +142,7 @@ def test_refused_column_does_not_block_other_columns(store):
 class Distant:
     """A database that answers transactions only at the next `round_trip`."""
 
+    schema = None
     connected = True
 
     def __init__(self, store):
