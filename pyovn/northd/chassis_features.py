@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.logical.features import FLUSH_LABELS as FLUSH_LABELS
+from pyovn.logical.features import SAMPLE_REGISTERS as SAMPLE_REGISTERS
 from pyovn.northd.global_options import is_on
 from pyovn.northd.settings import flag
 from pyovn.query import Engine, index, query
@@ -16,12 +18,6 @@ from pyovn.schemas.sb_settings import ChassisConfig
 
 GROUP_OF_SWITCHES = "ls-dpg-column"
 """The chassis reads a load balancer's switches from `ls_datapath_group`."""
-
-SAMPLE_REGISTERS = "ovn-sample-with-registers"
-"""The chassis supports `sample` with arguments in registers."""
-
-FLUSH_LABELS = "ct-label-flush"
-"""The chassis can flush connections by `ct_label`."""
 
 STATE_SAVED = "ct-state-save"
 """The chassis supports `ct_state_save()`."""

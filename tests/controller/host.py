@@ -16,6 +16,7 @@ from pyovn.openflow.message import (
     BarrierReply,
     BarrierRequest,
     BundleAdd,
+    Error,
     FlowCommand,
     FlowMod,
     GroupMod,
@@ -57,12 +58,16 @@ class FakeSwitch:
     heard: list[Message] = field(default_factory=list)
     bundled: int = 0
     answers: bool = True
+    unknown: tuple[Message, ...] = ()
+    """The requests that the switch is too old for."""
 
     def run(self) -> None:
         """Process the messages that ovn-controller has sent."""
         for xid, message in self.channel.take():
             self.heard.append(message)
-            if isinstance(message, TlvTableRequest):
+            if message in self.unknown:
+                self.channel.send(Error(2, 3), xid)
+            elif isinstance(message, TlvTableRequest):
                 self.channel.send(TlvTableReply(), xid)
             elif isinstance(message, BarrierRequest) and self.answers:
                 self.channel.send(BarrierReply(), xid)

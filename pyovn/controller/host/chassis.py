@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator, Mapping
 
-from pyovn.controller.facts import process
+from pyovn.controller.facts import SWITCH, SwitchFeatures, process
 from pyovn.controller.host.settings import (
     Encapsulation,
     bridge_mappings,
@@ -17,6 +17,7 @@ from pyovn.controller.host.settings import (
     setting,
     transport_zones,
 )
+from pyovn.logical.features import FLUSH_LABELS, SAMPLE_REGISTERS
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
 from pyovn.packet.address_list import canonical_ip
 from pyovn.query import Engine, index, query
@@ -29,7 +30,6 @@ log = logging.getLogger("chassis")
 FEATURES: dict[str, str] = {
     "ct-commit-nat-v2": "true",
     "ct-commit-to-zone": "true",
-    "ct-label-flush": "true",
     "ct-next-zone": "true",
     "ct-no-masked-label": "true",
     "ct-state-save": "true",
@@ -38,7 +38,6 @@ FEATURES: dict[str, str] = {
     "ls-dpg-column": "true",
     "mac-binding-timestamp": "true",
     "ovn-ct-lb-related": "true",
-    "ovn-sample-with-registers": "true",
     ChassisConfig.port_up_notif: "true",
 }
 """The features of this ovn-controller. ovn-northd uses a feature only when every chassis has it."""
@@ -71,6 +70,7 @@ def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
     return tuple(
         {
             **FEATURES,
+            **{key: "true" if _switch_supports(db, key) else "false" for key in (FLUSH_LABELS, SAMPLE_REGISTERS)},
             **settings,
             ChassisConfig.is_pyovn: "true",
             ChassisConfig.datapath_type: bridge.datapath_type if bridge else "",
@@ -83,6 +83,19 @@ def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
             HostIds.ovn_monitor_all: "true" if is_on(db, HostIds.ovn_monitor_all) else "false",
         }.items()
     )
+
+
+def _switch_supports(db: Engine, feature: str) -> bool:
+    """Whether to announce a feature that depends on the switch.
+
+    One chassis without a feature changes the flows of the whole network. So until the switch has answered, a restarted
+    host keeps its announcement, and a new host, which has no flows yet, does not veto the feature.
+    """
+    if found := db.get(SwitchFeatures, SWITCH):
+        return feature in found.supported
+    ref = chassis_ref(db)
+    row = db.get(sb.Chassis, ref) if ref else None
+    return row is None or row.other_config.get(feature) == "true"
 
 
 @query

@@ -18,8 +18,10 @@ from enum import Enum, IntEnum
 from itertools import chain, islice
 from typing import NamedTuple
 
+from pyovn.controller.facts import SwitchFeatures
 from pyovn.controller.lflow.groups import in_parts
 from pyovn.controller.ofctrl.desired import Content, Desired, content_of, contents_of, take_changed, update
+from pyovn.controller.ofctrl.extensions import ExtensionTrial
 from pyovn.controller.ofctrl.survey import Survey
 from pyovn.controller.rule import Rule, RuleKey
 from pyovn.controller.tables import GENEVE_CLASS, GENEVE_TYPE
@@ -142,6 +144,7 @@ class Switch:
         """ovs-vswitchd has answered a `probe` that was sent at this time."""
         self._probe: _Probe | None = None
         """The probe that awaits its answer."""
+        self._extensions: ExtensionTrial | None = None
 
         self._group_mod = group
         self._meter_mod = meter
@@ -187,6 +190,11 @@ class Switch:
     def connected(self) -> bool:
         """Whether the session exists and all flows have been sent."""
         return self.phase is Phase.SYNCED and not self._is_replacing
+
+    @property
+    def features(self) -> SwitchFeatures | None:
+        """The features of the latest session's switch, once it has answered."""
+        return self._extensions.result if self._extensions else None
 
     @property
     def is_busy(self) -> bool:
@@ -419,6 +427,7 @@ class Switch:
         # Set `miss_send_len` and the packet-in format. Otherwise no packet-ins arrive, or they lack userdata.
         self._send_message(SetConfig(miss_send_len=0xFFFF))
         self._send_message(SetPacketInFormat(PacketInFormat.NXT_PACKET_IN2))
+        self._extensions = ExtensionTrial(self._send_message)
         self._send_message(AggregateRequest())
         self._send_message(TlvTableRequest())
 
@@ -428,6 +437,8 @@ class Switch:
         elif self._probe is not None and xid == self._probe.xid:
             self.responded_at = self._probe.sent_at
             self._probe = None
+        elif self._extensions is not None and self._extensions.awaits(xid):
+            self._extensions.receive(xid)
         elif self._survey is not None and xid in self._survey.asked:
             self._survey.receive(xid, message)
             if self.phase is not Phase.SURVEY and not self._survey.asked:
