@@ -65,7 +65,13 @@ DAEMON = (
         "no-self-confinement",
         help="has no effect, except that ovs-vswitchd allows controllers' sockets in any directory",
     ),
-    Option("unixctl", "required", metavar="SOCKET", help="name of the control socket, for ovs-appctl and ovn-appctl"),
+    Option(
+        "unixctl",
+        "required",
+        short="u",
+        metavar="SOCKET",
+        help="name of the control socket, for ovs-appctl and ovn-appctl",
+    ),
 )
 LOGGING = (
     Option(

@@ -26,7 +26,7 @@ OWN_OPTIONS = (
     *(Option(name, "optional") for name in ("ovs", "rows")),
     Option("timeout", "required", short="t"),
 )
-OPTIONS = (*OWN_OPTIONS, *COMMON, *DAEMON, Option("unixctl", "required", short="u"), *CLIENT_LOGGING, *CLIENT_TLS)
+OPTIONS = (*OWN_OPTIONS, *COMMON, *DAEMON, *CLIENT_LOGGING, *CLIENT_TLS)
 
 USAGE = """\
 ovn-trace: OVN trace utility

@@ -5,6 +5,7 @@ compacts the files automatically.
 from __future__ import annotations
 
 import logging
+import shlex
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from dataclasses import replace as with_fields
@@ -24,6 +25,7 @@ from pyovn.ovsdb.serving.remotes import PLAIN, RemoteOptions, RemoteSpecError, c
 from pyovn.ovsdb.serving.server import Server
 from pyovn.ovsdb.serving.source import Backup, Relay, Source
 from pyovn.ovsdb.storage.database_file import DatabaseFile, World, create_file, open_file
+from pyovn.ovsdb.storage.log import ClusteredFileError
 from pyovn.schemas import server as server_schema
 
 log = logging.getLogger("ovsdb_server")
@@ -154,7 +156,14 @@ class DatabaseServer:
     def _add_file(self, path: str, config: DatabaseConfig) -> Offer:
         if any(file.path == self.world.storage.real_path(path) for file in self.files.values()):
             raise OvsdbError("ovsdb error", f"{path}: already open")
-        file = open_file(self.world, path)
+        try:
+            file = open_file(self.world, path)
+        except ClusteredFileError:
+            raise OvsdbError(
+                "ovsdb error",
+                f"{path} is a clustered database file, which only upstream's ovsdb-server can serve; to give up "
+                f"the cluster instead, run `ovsdb-tool cluster-to-standalone NEW_FILE {shlex.quote(path)}`",
+            ) from None
         name = file.database.schema.name
         problem = ""
         if name in self.offers or name in self.server.databases:

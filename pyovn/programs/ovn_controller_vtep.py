@@ -13,6 +13,7 @@ PROGRAM = Program(
     "connects a hardware VTEP to the network",
     ovn_controller_vtep.setup,
     ovn_controller_vtep.OPTIONS,
+    ignores_operands=True,
 )
 
 

@@ -11,7 +11,11 @@ from pyovn.daemons.real.program import Program, run_program
 from pyovn.programs.client.ending import entry_point
 
 PROGRAM = Program(
-    "ovn-ic", "joins availability zones by switches, routers and routes that they share", ovn_ic.setup, ovn_ic.OPTIONS
+    "ovn-ic",
+    "joins availability zones by switches, routers and routes that they share",
+    ovn_ic.setup,
+    ovn_ic.OPTIONS,
+    ignores_operands=True,
 )
 
 

@@ -19,7 +19,11 @@ def setup(process: Process) -> None:
 
 
 PROGRAM = Program(
-    "ovn-northd", "compiles the northbound database into the southbound database", setup, ovn_northd.OPTIONS
+    "ovn-northd",
+    "compiles the northbound database into the southbound database",
+    setup,
+    ovn_northd.OPTIONS,
+    ignores_operands=True,
 )
 
 

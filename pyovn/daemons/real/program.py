@@ -86,6 +86,8 @@ class Program:
     """The capabilities that the daemon keeps with `--user`."""
     versions: str = ""
     """Further lines for `--version`."""
+    ignores_operands: bool = False
+    """Whether operands only cause a warning. Upstream's daemon never looks at them, and some deployers pass one."""
 
 
 class Process(DaemonProcess):
@@ -204,7 +206,7 @@ def run_program(program: Program, arguments: Sequence[str] | None = None, env: M
     if "version" in options:
         sys.stdout.write(version_text(program.name) + program.versions)
         return 0
-    if len(options.operands) > program.max_operands:
+    if len(options.operands) > program.max_operands and not program.ignores_operands:
         return _refuse(program.name, f"at most {COUNTS[program.max_operands]} accepted; use --help for usage")
     if arguments is None:
         set_title(program.name, *sys.argv[1:])
@@ -258,6 +260,8 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
     paths = paths_of(program.name, env)
     make_folders(paths.rundir, paths.dbdir, paths.logdir)
     configure_log(log, options, paths)
+    for operand in options.operands[program.max_operands :]:
+        logging.getLogger("main").warning("ignoring the argument %r; an option takes its value after `=`", operand)
     daemon = _daemonize(program, options, paths, log)
     tape = tape_of(options)
     if tape is not None:

@@ -164,10 +164,14 @@ def records(
         yield _json(body, end - len(body), name, members), end
 
 
+class ClusteredFileError(OvsdbError):
+    """The file of a cluster member was given in place of a standalone one."""
+
+
 def check_kind(data: bytes, name: str) -> None:
     """Raise `OvsdbError` unless the bytes begin with a standalone database's magic string."""
     if data.startswith(CLUSTER_MAGIC):
-        raise OvsdbError("ovsdb error", f"{name}: cannot apply this operation to clustered database file")
+        raise ClusteredFileError("ovsdb error", f"{name}: cannot apply this operation to clustered database file")
     if not data.startswith(MAGIC):
         raise OvsdbError("ovsdb error", f"{name}: unexpected file format")
 

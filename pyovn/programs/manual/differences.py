@@ -68,6 +68,10 @@ _PARTS = (
         "removed when its lease ends. A restarted `ovn-controller` or a new gateway does not know the lifetime, and "
         "keeps the prefix until the DHCPv6 server answers."
     ),
+    Paragraph(
+        "`ovn-northd` and `ovn-ic` lack `--options`. They and `ovn-controller` lack `--dump-inc-proc-graph`, because "
+        "they have no fixed graph of nodes. Upstream's daemons print a list for these options, and exit."
+    ),
     Heading("OVN-CONTROLLER"),
     Entry(
         "port_security has an IPv4 octet above 255",
