@@ -8,6 +8,7 @@ from shlex import quote
 from typing import NamedTuple
 
 from pyovn.catalogue.ports import migration_fix, request_fix
+from pyovn.catalogue.releases import NORTHD_UPGRADE_FIX, release_of, unsupported_northd
 from pyovn.catalogue.reports import KEYS as REPORT_KEYS
 from pyovn.catalogue.reports import Report, encode
 from pyovn.controller.binding.ha import BFD_DOWN, sessions_of
@@ -31,7 +32,7 @@ from pyovn.controller.host.settings import (
     setting,
     shares_tunnels,
 )
-from pyovn.controller.network import foreign_version, is_encrypted
+from pyovn.controller.network import foreign_version, is_encrypted, network_option
 from pyovn.controller.physical.ports import localnet_of
 from pyovn.controller.routing import PARTS, is_contested
 from pyovn.logical.hosts import TUNNEL_TYPES, listed
@@ -40,7 +41,7 @@ from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
 from pyovn.query import Engine, each, index, query, some
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.nb_settings import SwitchConfig
-from pyovn.schemas.sb_settings import ChassisReports, PortOptions
+from pyovn.schemas.sb_settings import ChassisReports, GlobalOptions, PortOptions
 from pyovn.schemas.setting import fault
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 
@@ -114,7 +115,10 @@ def _of_setting(db: Engine, key: str) -> Iterator[Problem]:
 
 
 def _of_version(db: Engine, _: str) -> Iterator[Problem]:
-    """A version of ovn-northd that differs from ovn-controller's while `ovn-match-northd-version` is set."""
+    """A version of ovn-northd that is too old, or that differs from ovn-controller's in spite of a pin."""
+    release = release_of(network_option(db, GlobalOptions.northd_internal_version) or "")
+    if fact := unsupported_northd(release):
+        yield Problem("main", logging.WARNING, fact, NORTHD_UPGRADE_FIX)
     version = foreign_version(db)
     if version is not None:
         fact = f"controller version - {INTERNAL_VERSION} mismatch with northd version - {version}"

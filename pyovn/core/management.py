@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from pyovn.core.value import Value
 
@@ -35,6 +36,25 @@ FLOWS_STATUS, FLOWS_INSTALLED = "flows-status", "installed"
 """The command that reports whether the switch has all flows that ovn-controller wants, and the reply if it has."""
 STANDBY, NOT_ON_STANDBY = "bfd/standby", "not on standby"
 """The command that keeps a gateway on standby during its upgrade, and its reply at other times."""
+
+
+class PauseReason(NamedTuple):
+    """A condition that keeps a daemon paused, and the command line that removes it."""
+
+    problem: str
+    fix: str
+
+    def status_lines(self) -> str:
+        """The lines that follow `Status: paused` in the reply to `status`."""
+        return f"Reason: {self.problem}\nFix: {self.fix}\n"
+
+
+def pause_reasons_in(status: str) -> list[PauseReason]:
+    """The reasons in a reply to `status`. There are none if the operator has paused the daemon."""
+    fields = [line.partition(": ") for line in status.splitlines()]
+    problems = [value for name, _, value in fields if name == "Reason"]
+    fixes = [value for name, _, value in fields if name == "Fix"]
+    return list(map(PauseReason, problems, fixes))
 
 
 class CommandError(Exception):

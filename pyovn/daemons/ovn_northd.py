@@ -15,6 +15,7 @@ from pyovn.daemons.problem_log import ProblemLog
 from pyovn.daemons.process import DaemonProcess
 from pyovn.daemons.standby import follow_lock, offer_left_out, offer_standby
 from pyovn.daemons.take_over import OVERRIDE, Examination
+from pyovn.daemons.upgrade_guard import UpgradeGuard
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.northd import chassis_features, stopwatches
 from pyovn.northd.northd import LOCK, Northd
@@ -27,8 +28,14 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
 
 OPTIONS = (
-    Option("ovnnb-db", "required", metavar="REMOTES", help="remotes of the northbound database, separated by commas"),
-    Option("ovnsb-db", "required", metavar="REMOTES", help="remotes of the southbound database"),
+    Option(
+        "ovnnb-db",
+        "required",
+        short="D",
+        metavar="REMOTES",
+        help="remotes of the northbound database, separated by commas",
+    ),
+    Option("ovnsb-db", "required", short="d", metavar="REMOTES", help="remotes of the southbound database"),
     Option("dry-run", help="start paused, and write nothing until the command resume"),
     Option(OVERRIDE, help="compile a database of a newer OVN release even if it uses features that are unknown here"),
 )
@@ -59,10 +66,12 @@ class NorthdTask:
         trim: Callable[[], None] = lambda: None,
         *,
         is_guarded: bool = False,
+        check_upgrade: Callable[[], bool] = lambda: False,
     ) -> None:
         """With `is_guarded`, the instance pauses instead of compiling a newer release's database with features that it
-        lacks.
+        lacks. `check_upgrade` updates the machine's `pause_reasons`, and returns whether they have changed.
         """
+        self._check_upgrade = check_upgrade
         self._is_guarded = is_guarded
         self._examination: Examination | None = None
         """The examination of the northbound database while this instance is active."""
@@ -82,10 +91,14 @@ class NorthdTask:
         known before the next recomputation reports its progress.
         """
         machine = self._machine
+        if self._check_upgrade():
+            # The request for the lock, or its release, needs another iteration.
+            return True
         is_new = self._examine()
         if self._examination and self._examination.refusal is None:
             return is_new
-        asks = bool(self._replicas) and follow_lock(machine, LOCK, self._replicas[1], [machine.nb])
+        may_ask = bool(self._replicas) and not machine.pause_reasons
+        asks = may_ask and follow_lock(machine, LOCK, self._replicas[1], [machine.nb])
         has_more = machine.is_waiting and not machine.work_ahead()
         if not has_more:
             self._tidy_up(now)
@@ -240,9 +253,20 @@ def drive(process: DaemonProcess, nb_store: Store, sb_store: Store, want_lock: C
     machine = Northd(nb_store, sb_store, process.world.now_ms)
     machine.paused = "dry-run" in process.options
     replicas = [store for store in (nb_store, sb_store) if isinstance(store, Replica)]
-    process.add_timed(
-        LOOP, NorthdTask(machine, replicas, process.trim, is_guarded=OVERRIDE not in process.options), *stopwatches.ALL
-    )
+    guard = UpgradeGuard(nb_store, sb_store)
+
+    def check_upgrade() -> bool:
+        guard.follow()
+        if guard.reasons == machine.pause_reasons:
+            return False
+        machine.pause_reasons = guard.reasons
+        # An instance of the older release can have the lock meanwhile, and go on compiling.
+        want_lock(None if guard.reasons or machine.paused else LOCK)
+        return True
+
+    is_guarded = OVERRIDE not in process.options
+    task = NorthdTask(machine, replicas, process.trim, is_guarded=is_guarded, check_upgrade=check_upgrade)
+    process.add_timed(LOOP, task, *stopwatches.ALL)
     # Log this only once the loop runs, because callers treat console output during start-up as an error.
     process.loop.post(lambda: log.info("OVN internal version is : [%s]", INTERNAL_VERSION))
     register(process, machine, want_lock)
@@ -256,7 +280,14 @@ def register(process: DaemonProcess, machine: Northd, want_lock: Callable[[str |
     statistics = Statistics(machine.db)
     machine.on_round = statistics.close_round
     offer = process.commands.register
-    offer_standby(process.commands, machine, LOCK, want_lock, {"nb": machine.nb, "sb": machine.sb})
+    offer_standby(
+        process.commands,
+        machine,
+        LOCK,
+        want_lock,
+        {"nb": machine.nb, "sb": machine.sb},
+        pause_reasons=lambda: machine.pause_reasons,
+    )
     offer("inc-engine/show-stats", lambda words: _show(statistics, words), max_args=2, usage="[NODE [COUNTER]]")
     offer("inc-engine/clear-stats", lambda _: statistics.clear())
     offer("inc-engine/recompute", lambda _: _recompute(machine))

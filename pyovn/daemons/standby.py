@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Protocol
 
-from pyovn.core.management import LEFT_OUT, Commands
+from pyovn.core.management import LEFT_OUT, Commands, PauseReason
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.store import Store
 
@@ -23,32 +23,49 @@ class Daemon(Protocol):
 
 
 def offer_standby(
-    commands: Commands, machine: Daemon, lock: str, want_lock: Callable[[str | None], None], stores: Mapping[str, Store]
+    commands: Commands,
+    machine: Daemon,
+    lock: str,
+    want_lock: Callable[[str | None], None],
+    stores: Mapping[str, Store],
+    *,
+    pause_reasons: Callable[[], Sequence[PauseReason]] = tuple,
 ) -> None:
     """Register the commands `pause`, `resume`, `is-paused` and `status`, and those for each database connection.
 
     `want_lock` requests the southbound lock, or releases it if given None. `stores` maps short names such as "nb" to
-    the databases.
+    the databases. While `pause_reasons` returns any, the daemon is paused even after `resume`.
     """
+
+    def is_paused() -> bool:
+        return machine.paused or bool(pause_reasons())
+
+    def reason_lines() -> str:
+        return "".join(reason.status_lines() for reason in pause_reasons())
+
+    def status(_words: Sequence[str]) -> str:
+        if is_paused():
+            return f"Status: paused\n{reason_lines()}"
+        return f"Status: {_role(machine, stores['sb'])}\n"
 
     def pause(paused: bool) -> str:
         # A paused instance releases the lock, so that a standby instance can take over.
         machine.paused = paused
-        want_lock(None if paused else lock)
+        want_lock(None if is_paused() else lock)
+        if not paused and is_paused():
+            return f"This instance is still paused.\n{reason_lines()}"
         return ""
 
     commands.register("pause", lambda _: pause(True))
     commands.register("resume", lambda _: pause(False))
-    commands.register("is-paused", lambda _: "true\n" if machine.paused else "false\n")
-    commands.register("status", lambda _: f"Status: {_status(machine, stores['sb'])}\n")
+    commands.register("is-paused", lambda _: "true\n" if is_paused() else "false\n")
+    commands.register("status", status)
     for name, store in stores.items():
         commands.register(f"{name}-connection-status", partial(connection, store))
     offer_cluster_reset(commands, stores)
 
 
-def _status(machine: Daemon, southbound: Store) -> str:
-    if machine.paused:
-        return "paused"
+def _role(machine: Daemon, southbound: Store) -> str:
     # A replica that has requested no lock reports that it holds the lock. That is the case after another database
     # reconnects, until `follow_lock` requests the lock again. Report "standby" during that time.
     is_asking = not isinstance(southbound, Replica) or southbound.lock is not None

@@ -15,6 +15,7 @@ from typing import Any
 
 from pyovn.core.caches import clear_caches
 from pyovn.core.machine import NEVER
+from pyovn.core.management import PauseReason
 from pyovn.northd import stopwatches
 from pyovn.northd.allotments import Fed
 from pyovn.northd.allotted import Report, WithdrawnTag
@@ -28,6 +29,7 @@ from pyovn.northd.writebacks import stamped, write_backs
 from pyovn.northd.writer import Writer
 from pyovn.ovsdb.bulk import BULK, gc_paused
 from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.client.missing_columns import MissingColumns
 from pyovn.ovsdb.row import tables_of
 from pyovn.ovsdb.store import Store, differences
 from pyovn.query import Engine
@@ -98,6 +100,8 @@ class Northd:
         self._now_wall_ms = 0
         """The time of the last tick, by the event loop's clock and by the wall clock."""
         self.paused = False
+        self.pause_reasons: list[PauseReason] = []
+        """While there are any, this instance stays inactive. Unlike `paused`, they do not depend on the operator."""
         self.collections = COLLECTIONS
         """The logical flows to write. A tool that needs fewer in its copy of the databases sets this before the first
         tick.
@@ -115,6 +119,8 @@ class Northd:
         self._compilation: Compilation | None = None
         """None if the next round must do a full recompute."""
         self._report = Report()
+        self._missing_columns = MissingColumns()
+        """For the northbound database only. With a part of the southbound rows, traffic would stop."""
         self._has_changes = True
         """A database or setting has changed since the last comparison."""
         self._backlog = 0
@@ -185,8 +191,8 @@ class Northd:
 
     @property
     def is_active(self) -> bool:
-        """Both databases are connected and the lock is held."""
-        return self.nb.connected and self.sb.connected and self.sb.has_lock
+        """Both databases are connected, the lock is held, and there are no `pause_reasons`."""
+        return self.nb.connected and self.sb.connected and self.sb.has_lock and not self.pause_reasons
 
     @property
     def has_compiled(self) -> bool:
@@ -329,7 +335,7 @@ class Northd:
         if lines != self._report.left_out:
             self._set_report(replace(self._report, left_out=lines))
         with stopwatches.WRITE_BACKS:
-            nb_operations = write_backs(self.db, self.nb.schema)
+            nb_operations = self._missing_columns.leave_out(write_backs(self.db), self.nb.schema)
         wrote_nb = term.nb.write(nb_operations, now, partial(stamped, self.db, wall_ms))
         self.transactions += wrote_sb + wrote_nb
         return wrote_sb or wrote_nb

@@ -23,7 +23,6 @@ from pyovn.northd.southbound.bfd import northbound_state
 from pyovn.northd.southbound.global_rows import completed_options, southbound_cfg
 from pyovn.northd.southbound.port_options import binding_state, chassis_of, is_remote
 from pyovn.northd.tags import tag_of
-from pyovn.ovsdb.data.schema import DatabaseSchema
 from pyovn.ovsdb.operation import EVERY, Condition, Insert, Operation, Update, by_uuid
 from pyovn.ovsdb.row import Table
 from pyovn.query import Engine, each, index, query
@@ -227,22 +226,21 @@ WRITE_BACKS = each(
 """Every update that the northbound database is missing."""
 
 
-def write_backs(db: Engine, schema: DatabaseSchema | None) -> list[Operation]:
-    """The updates that the northbound database still needs. Columns that an older server lacks are skipped."""
+def write_backs(db: Engine) -> list[Operation]:
+    """The updates that the northbound database still needs."""
     if not db.every(nb.NBGlobal):
         return [Insert(nb.NBGlobal, {})]
     operations: list[Operation] = []
     for table, uuid, column, value in db.items(WRITE_BACKS):
-        if schema is None or column in schema.tables[table.__table__].columns:
-            row = db.get(table, uuid)
-            before = getattr(row, column)
-            if isinstance(row, nb.LogicalSwitchPort) and column == "tag":
-                # A tag that arrived after its request was cleared would look like a client's, and stay.
-                unchanged = (Condition("tag", "==", before), Condition("tag_request", "==", row.tag_request))
-                operations.append(Update(table, [*by_uuid(uuid), *unchanged], {"tag": value}))
-                continue
-            wanted = dict(value) if isinstance(before, dict) else value  # type: ignore[call-overload]
-            operations += corrections(table, uuid, {column: before}, {column: wanted})
+        row = db.get(table, uuid)
+        before = getattr(row, column)
+        if isinstance(row, nb.LogicalSwitchPort) and column == "tag":
+            # A tag that arrived after its request was cleared would look like a client's, and stay.
+            unchanged = (Condition("tag", "==", before), Condition("tag_request", "==", row.tag_request))
+            operations.append(Update(table, [*by_uuid(uuid), *unchanged], {"tag": value}))
+            continue
+        wanted = dict(value) if isinstance(before, dict) else value  # type: ignore[call-overload]
+        operations += corrections(table, uuid, {column: before}, {column: wanted})
     return operations
 
 

@@ -46,6 +46,11 @@ class GlobalOptions(Settings, of="NB_Global.options"):
     ignore_chassis_features = Flag("ignore_chassis_features")
     """Use all features, even if some chassis run an older release that does not support them."""
 
+    ignore_old_chassis = Flag("ignore_old_chassis", only_here=True)
+    """Take over the logical flows of an older release although the ovn-controller of some chassis is too old for the
+    new flows. Such a chassis stops forwarding, unless it has `ovn-match-northd-version`.
+    """
+
     mac_prefix = Text("mac_prefix", "three bytes of a MAC address")
     """The first three bytes of MAC addresses that OVN chooses, such as `0a:00:11`."""
 

@@ -190,3 +190,20 @@ def test_ovsdb_server_without_its_database_file_suggests_ovsdb_tool_create(tmp_p
     done = Place(tmp_path).run("ovsdb-server")
     assert done.returncode == 1
     assert done.stderr == f"ovsdb-server: {tmp_path}/conf.db does not exist; `ovsdb-tool create` makes it\n"
+
+
+@pytest.mark.parametrize("daemon", ["ovn-northd", "ovn-ic", "ovn-controller-vtep"])
+def test_stray_operand_and_short_options_are_accepted_as_by_upstream(place: Place, daemon: str) -> None:
+    control = f"{place.folder}/own.ctl"
+    done = place.start(daemon, "--pidfile", "stray.pid", "-u", control, "-d", "unix:a.sock", "-D", "unix:b.sock")
+    assert done.returncode == 0, done.stderr
+    place.stop(control)
+    assert "ignoring the argument 'stray.pid'" in (place.folder / f"{daemon}.log").read_text()
+
+
+def test_server_names_the_ways_on_for_a_clustered_file(place: Place) -> None:
+    place.run("ovsdb-tool", "create-cluster", "member.db", "vtep.ovsschema", "unix:raft.sock")
+    refusal = place.run("ovsdb-server", "member.db").stderr
+    assert "only upstream's ovsdb-server can serve" in refusal
+    assert place.run(*refusal.split("`")[1].split()).returncode == 0
+    assert place.start("ovsdb-server", "NEW_FILE").returncode == 0

@@ -25,8 +25,8 @@ WARNING = "warning"
 MAX_ALIKE = 3
 """A finding that more rows have is printed once."""
 
-HOSTS = ("Chassis", "Chassis_Private", "Datapath_Binding", "Encap", "Port_Binding")
-"""The southbound tables that describe the chassis."""
+HOSTS = ("Chassis", "Chassis_Private", "Datapath_Binding", "Encap", "Port_Binding", "SB_Global")
+"""The southbound tables that describe the chassis, and the release of their logical flows."""
 NAMED_SOUTHBOUND = "--sb"
 """The key that `pyovn problems` and `pyovn preview` add to the environment if their command line names the southbound
 database.

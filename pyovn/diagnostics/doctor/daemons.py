@@ -20,6 +20,7 @@ from pyovn.diagnostics.doctor.node import (
     TLS_OPTIONS,
     Node,
 )
+from pyovn.diagnostics.doctor.releases import own_release
 from pyovn.diagnostics.doctor.services import restart, restart_switch, start_switch, with_its_options
 from pyovn.diagnostics.doctor.symptoms import Symptom
 from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer, Note, failure_of
@@ -105,6 +106,7 @@ def _waits_for_flows(node: Node) -> bool:
 def controller(node: Node) -> Iterator[Finding]:
     """Check `ovn-controller`, and its connections to the southbound database and the integration bridge."""
     yield from _daemon_faults(node)
+    yield from own_release(node)
     yield from _unusable_flows(node)
     if node.locks_out_controller:
         bridge = node.integration_bridge
@@ -400,9 +402,21 @@ def local_northd(node: Node) -> Finding | None:
         fix = restart("northd") if isinstance(error, NoAnswer) else command("ovn-ctl", "start_northd")
         return Finding(f"ovn-northd does not answer; {consequence}", str(error), fix)
 
-    if "paused" in status:
+    return _pause(status) if "paused" in status else None
+
+
+def _pause(status: str) -> Finding:
+    """The finding for a paused `ovn-northd`. Of several reasons, only the first has a fix that is safe now."""
+    from pyovn.core.management import pause_reasons_in
+
+    reasons = pause_reasons_in(status)
+    if not reasons:
         return Finding("ovn-northd is paused", status.strip(), "ovn-appctl -t ovn-northd resume")
-    return None
+    first, *later = reasons
+    evidence = "its status is `paused`, and it will resume by itself"
+    for reason in later:
+        evidence += f"; also, {reason.problem}, so the next step is: {reason.fix}"
+    return Finding(f"ovn-northd is paused, because {first.problem}", evidence, first.fix)
 
 
 def free_bytes(node: Node, file: str) -> int:

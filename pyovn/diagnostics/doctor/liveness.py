@@ -9,6 +9,7 @@ from pyovn.diagnostics.database.fetch import with_sessions
 from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.doctor.daemons import RECONNECTION_S, all_controllers
 from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.releases import mixed_releases
 from pyovn.diagnostics.doctor.system import Finding, Note
 from pyovn.diagnostics.network.liveness import (
     CHECK_COMMAND,
@@ -43,6 +44,7 @@ def other_hosts(node: Node) -> Iterator[Finding]:
     if unchecked := sorted(name for name, reason in reasons.items() if not reason and not is_alive(network, name)):
         evidence = "the southbound server shows no session of theirs, and nb_cfg has not been raised lately"
         yield Note(f"nothing shows whether these hosts are alive: {node.titles(unchecked)}", evidence, CHECK_COMMAND)
+    yield from mixed_releases(node, others)
     yield from all_controllers(node)
 
 

@@ -11,8 +11,8 @@ from pyovn.ovsdb.store import Store
 from pyovn.query import Engine
 from pyovn.schemas import sb
 
-SB_TABLES = (sb.Chassis, sb.ChassisPrivate, sb.DatapathBinding, sb.Encap, sb.PortBinding)
-"""The southbound tables that describe the hosts, and the tunnel keys."""
+SB_TABLES = (sb.Chassis, sb.ChassisPrivate, sb.DatapathBinding, sb.Encap, sb.PortBinding, sb.SBGlobal)
+"""The southbound tables that describe the hosts, the tunnel keys and the release of ovn-northd."""
 
 
 def ordered(problems: Iterable[Problem]) -> list[Problem]:

@@ -35,6 +35,14 @@ from pyovn.catalogue.ports import (
     unplugged,
     without_remote_host,
 )
+from pyovn.catalogue.releases import (
+    ControllerAge,
+    controller_age,
+    needs_current_controllers,
+    northd_release,
+    outdated_controllers,
+    upgrade_fix,
+)
 from pyovn.catalogue.reports import decode
 from pyovn.catalogue.tunnels import (
     families,
@@ -471,6 +479,20 @@ def endpoints(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 @query
+def _has_current_flows(db: Engine) -> bool:
+    roots = filter(None, (db.get(sb.SBGlobal, ref) for ref in db.every(sb.SBGlobal)))
+    return needs_current_controllers(northd_release(roots))
+
+
+def old_controller(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports a host whose ovn-controller is too old for the logical flows."""
+    row = db.get(sb.Chassis, ref)
+    if row is not None and controller_age(row) is ControllerAge.TOO_OLD and _has_current_flows(db):
+        host = row.hostname or row.name
+        yield Problem("Chassis", row.name, outdated_controllers(host), upgrade_fix(host), ref)
+
+
+@query
 def _uses_vxlan(db: Engine) -> bool:
     """Whether two hosts have a VXLAN tunnel between them: both support VXLAN, and one of them does not
     support Geneve.
@@ -518,6 +540,7 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (_UNBOUND_GATEWAYS, unclaimed_gateway),
     (_PHYSICAL_PORTS, physical),
     (sb.Chassis, endpoints),
+    (sb.Chassis, old_controller),
     (sb.ChassisPrivate, reported),
     (some(sb.DatapathBinding, lambda row: row.tunnel_key > MAX_VXLAN_DATAPATH_KEY), datapath_key),
     (some(sb.PortBinding, lambda row: row.tunnel_key > VXLAN_FLOOD_KEY and bool(row.chassis)), port_key),

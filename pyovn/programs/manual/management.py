@@ -41,7 +41,7 @@ _WRITER = {
 }
 _SOUTHBOUND = {"sb-connection-status": "Print whether the southbound database is connected."}
 _STANDBY = {
-    "status": "Print whether this instance is active, on standby or paused.",
+    "status": "Print whether this instance is active, on standby or paused. A pause for an upgrade has its reasons.",
     "pause": "Stop writing, and release the lock so that another instance can take over.",
     "resume": "End a pause.",
     "is-paused": "Print `true` or `false`.",

@@ -21,6 +21,7 @@ from pyovn.core.management import (
     LEFT_OUT,
     REMOTE_ERRORS,
     REVOCATION_FILE,
+    pause_reasons_in,
 )
 from pyovn.core.paths import lock_file_of
 from pyovn.programs.client.blocking import CallError, ConnectError, connect
@@ -280,7 +281,7 @@ def report(daemons: Iterable[Daemon], say: Callable[[str], object]) -> int:
 
 def _troubles(daemon: Daemon) -> Iterator[str]:
     """Status lines for a running daemon: its datapath, failed listeners, refused rows, expiring certificates, a missing
-    revocation list and lost database connections.
+    revocation list, the reasons for a pause and lost database connections.
     """
     try:
         # Upstream's daemons lack some of these commands, so ask only for those that are listed.
@@ -292,6 +293,9 @@ def _troubles(daemon: Daemon) -> Iterator[str]:
         for command in (LEFT_OUT, EXPIRING):
             if command in known:
                 yield from ask(daemon, command).splitlines()
+        if "is-paused" in known:
+            for reason in pause_reasons_in(ask(daemon, "status")):
+                yield f"it is paused, because {reason.problem}; to go on: {reason.fix}"
         if REVOCATION_FILE in known:
             yield from revocation_faults(daemon)
         if CHASSIS_STATUS in known and (chassis := ask(daemon, CHASSIS_STATUS).strip()).startswith(CHASSIS_FAILED):

@@ -1,0 +1,126 @@
+"""Tells which releases of ovn-northd, ovn-controller and the southbound schema work together.
+
+An ovn-controller understands the logical flows of older releases, but not those of newer ones, whose pipelines are
+longer. So an upgrade replaces the hosts first, then the schemas, and then ovn-northd.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from enum import Enum
+from typing import NamedTuple
+
+from pyovn.catalogue.fix import Fix, command
+from pyovn.catalogue.hosts import Host, runs_controller
+from pyovn.logical.version import INTERNAL_VERSION
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import ChassisConfig, GlobalOptions
+from pyovn.schemas.vswitch_settings import HostIds
+
+_VERSION = re.compile(r"(\d{1,9})\.(\d{1,9})\.", re.ASCII)
+
+
+class Release(NamedTuple):
+    """A release of OVN, such as 24.03."""
+
+    year: int
+    month: int
+
+    def __str__(self) -> str:
+        return f"{self.year}.{self.month:02}"
+
+
+OWN_RELEASE = Release._make(map(int, INTERNAL_VERSION.split(".")[:2]))
+OLDEST_NORTHD = Release(24, 3)
+"""The oldest ovn-northd under which pyovn's ovn-controller works. Upstream also supports an upgrade from one long-term
+release to the next.
+"""
+
+
+def _first_two_numbers(version: str) -> tuple[int, int] | None:
+    found = _VERSION.match(version)
+    return (int(found[1]), int(found[2])) if found else None
+
+
+def release_of(version: str) -> Release | None:
+    """The release of a version such as `24.03.6-20.33.0-76.8`; None if the text is no version."""
+    numbers = _first_two_numbers(version)
+    return Release(*numbers) if numbers else None
+
+
+def northd_release(roots: Iterable[sb.SBGlobal]) -> Release | None:
+    """The release that has compiled the logical flows, from the rows of SB_Global. None for a new database."""
+    return next((release_of(GlobalOptions.northd_internal_version(root.options)) for root in roots), None)
+
+
+def unsupported_northd(northd: Release | None) -> str:
+    """The sentence for an ovn-northd that is too old for pyovn's ovn-controller; otherwise empty."""
+    if northd is None or northd >= OLDEST_NORTHD:
+        return ""
+    return (
+        f"ovn-northd {northd} has compiled the logical flows, "
+        f"but pyovn's ovn-controller supports only {OLDEST_NORTHD} and later"
+    )
+
+
+NORTHD_UPGRADE_FIX = command(
+    "pyovn", "replace", "--check", advice="on the central node, to upgrade it; or put upstream's ovn-controller back"
+)
+
+
+def outdated_schema(version: str) -> str:
+    """The sentence for a southbound schema that cannot hold the rows of pyovn's ovn-northd; otherwise empty."""
+    theirs = _first_two_numbers(version)
+    ours = _first_two_numbers(sb.VERSION)
+    if theirs is None or ours is None or theirs >= ours:
+        return ""
+    return f"the southbound database has the schema {version}, but the logical flows of {OWN_RELEASE} need {sb.VERSION}"
+
+
+class ControllerAge(Enum):
+    """The release of a chassis's ovn-controller, as far as its row shows it."""
+
+    NONE = "no ovn-controller of this availability zone has written the row"
+    TOO_OLD = "25.03 or earlier"
+    UNKNOWN = "25.09, which is too old, or 26.03"
+    CURRENT = "26.03 or later"
+
+
+def controller_age(chassis: Host | sb.Chassis) -> ControllerAge:
+    """Judge by the keys of `other_config`, because the row has no version.
+
+    The keys of most features say nothing: they depend on the switch, or were backported to older releases. But an
+    ovn-controller copies each setting that it knows to the row, even one that is not set, and removes other keys.
+    """
+    keys = chassis.other_config
+    if not runs_controller(chassis) or HostIds.ovn_enable_lflow_cache not in keys:
+        return ControllerAge.NONE
+    if HostIds.ovn_evpn_local_ip not in keys:
+        return ControllerAge.TOO_OLD
+    # The releases after 26.03 no longer announce `port-up-notif`.
+    if ChassisConfig.is_pyovn(keys) or ChassisConfig.port_up_notif not in keys:
+        return ControllerAge.CURRENT
+    return ControllerAge.UNKNOWN
+
+
+def hosts_of_age(age: ControllerAge, all_chassis: Iterable[Host | sb.Chassis]) -> list[str]:
+    """The sorted names of those hosts, for a message."""
+    return sorted(chassis.hostname or chassis.name for chassis in all_chassis if controller_age(chassis) is age)
+
+
+def needs_current_controllers(northd: Release | None) -> bool:
+    """Whether a controller that is `TOO_OLD` misreads the logical flows of this release."""
+    return northd is not None and northd >= OWN_RELEASE
+
+
+def outdated_controllers(hosts: str) -> str:
+    """The sentence for hosts that are `TOO_OLD`."""
+    return (
+        f"ovn-controller on {hosts} is of OVN {ControllerAge.TOO_OLD.value}, "
+        f"which is too old for the logical flows of {OWN_RELEASE}"
+    )
+
+
+def upgrade_fix(hosts: str) -> Fix:
+    return command("pyovn", "replace", "ovn-controller", host=hosts, advice=f"or upgrade to upstream's {OWN_RELEASE}")
