@@ -1,10 +1,11 @@
 """Run the test suites of built trees of Open vSwitch and OVN with pyovn's programs.
 
-Tests that already have a result do not run again.
+Tests that already have a result do not run again. In the tree of an older OVN, only ovn-controller is replaced.
 """
 
 import argparse
 import math
+import os
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor, as_completed
@@ -12,8 +13,8 @@ from dataclasses import replace
 from pathlib import Path
 from random import Random
 
-from tests.upstream import catalog, sandbox
-from tests.upstream.results import EXPECTED, Results, expected_failures, is_unexpected
+from tests.upstream import catalog, older, sandbox
+from tests.upstream.results import EXPECTED, EXPECTED_IN_OLDER, Outcome, Results, expected_failures, is_unexpected
 from tests.upstream.table import table, write_to_manual
 
 
@@ -51,6 +52,14 @@ def parse(arguments):
         help="the programs to test (default: %(default)s)",
     )
     add("--expected", type=Path, default=EXPECTED, metavar="FILE", help="the expected failures (default: %(default)s)")
+    add(
+        "--peer",
+        type=absolute,
+        default=os.environ.get("PYOVN_REFERENCE"),
+        metavar="DIR",
+        help="an installation of upstream's current OVN, which repeats the failed tests of an older tree "
+        "(default: $PYOVN_REFERENCE)",
+    )
     add("--limit", type=float, default=300, metavar="SECONDS", help="the time limit of a test (default: %(default)s)")
     add(
         "--patience",
@@ -72,12 +81,18 @@ def parse(arguments):
     options = parser.parse_args(arguments)
     if options.write_manual and (options.files or options.third is not None):
         parser.error("the manual's table covers all tests, so --write-manual takes no files and no --third")
+    if older.older_release(options.ovn) and (options.write_manual or not options.peer):
+        parser.error("the tree of an older OVN needs --peer, and its results do not go into the manual")
     return options
 
 
 def chosen_cases(options, trees):
     chosen = {}
     for file, numbers in options.files or [(file, ()) for file in catalog.FILES.values()]:
+        if older.older_release(trees.ovn):
+            if older.CONTROLLER not in file.programs:
+                continue
+            file = older.with_only_the_controller(file)
         if reason := trees.lack(file) or sandbox.lack():
             print(f"{file.name}: skipped, because {reason}")
             continue
@@ -104,20 +119,56 @@ def commit_of(programs):
     return version.partition("commit ")[2].partition("\n")[0]
 
 
-def run(cases, options, trees, results):
-    commit = commit_of(options.programs) if cases else ""
+def run(cases, options, trees, results, peer=None):
+    """Run the tests with pyovn's programs, or with those in the directory `peer`."""
+    programs = peer or options.programs
+    commit = commit_of(programs) if cases and not peer else ""
     limits = {"limit": options.limit, "patience": options.patience}
     pool = ThreadPoolExecutor(options.jobs)
     try:
-        running = [
-            pool.submit(sandbox.run, case, trees, options.programs, results.logs(case), **limits) for case in cases
-        ]
+        running = [pool.submit(sandbox.run, case, trees, programs, results.logs(case), **limits) for case in cases]
         for finished in as_completed(running):
             result = finished.result()
             results.add(replace(result, commit=commit))
             print(f"{result.number:5} {result.outcome:9} {result.seconds:5.1f} s  {result.name}", flush=True)
     finally:
         pool.shutdown(wait=False, cancel_futures=True)
+
+
+def compare_in_older_tree(cases, options, trees, expected):
+    """Run the tests with pyovn's ovn-controller, and those that fail also with the peer's. Returns the exit status."""
+    release = older.older_release(trees.ovn)
+    ours = Results(options.results / str(release))
+    theirs = Results(options.results / f"{release}-peer")
+    counted = [case for case in cases if case.name not in expected]
+
+    def failures():
+        return [case for case in counted if case.name in ours.latest and ours.latest[case.name].outcome.is_failure]
+
+    def own_failures():
+        return [
+            case for case in failures() if not older.fails_alike(ours.latest[case.name], theirs.latest.get(case.name))
+        ]
+
+    if not options.report:
+        candidates = own_failures() if options.again == "unexpected" else counted
+        run([case for case in candidates if options.again or case.name not in ours.latest], options, trees, ours)
+        print("With upstream's ovn-controller:", flush=True)
+        repeated = [case for case in own_failures() if options.again or case.name not in theirs.latest]
+        run(repeated, options, trees, theirs, options.peer / "bin")
+
+    outcomes = [ours.latest[case.name].outcome for case in counted if case.name in ours.latest]
+    passed = outcomes.count(Outcome.PASSED)
+    shared = len(failures()) - len(own_failures())
+    print(f"| OVN {release} | Passed / run | Fail with upstream's too | Skipped | Expected to fail | Not run yet |")
+    print("| --- | --- | --- | --- | --- | --- |")
+    print(
+        f"| All | {passed} / {passed + len(failures())} | {shared} | {outcomes.count(Outcome.SKIPPED)} "
+        f"| {len(cases) - len(counted)} | {len(counted) - len(outcomes)} |"
+    )
+    for case in own_failures():
+        print(f"fails only with pyovn: {case.name} (logs in {ours.logs(case)})")
+    return 1 if own_failures() else 0
 
 
 def main(arguments):
@@ -131,6 +182,8 @@ def main(arguments):
     if options.third is not None:
         chosen = {name: third_of(of_file, options.third, expected) for name, of_file in chosen.items()}
     cases = [case for of_file in chosen.values() for case in of_file]
+    if older.older_release(trees.ovn):
+        return compare_in_older_tree(cases, options, trees, expected | expected_failures(EXPECTED_IN_OLDER))
     if not options.report:
         run(
             [case for case in cases if is_due(results.latest.get(case.name), options.again, expected)],

@@ -7,6 +7,7 @@ from enum import StrEnum
 from pathlib import Path
 
 EXPECTED = Path(__file__).with_name("expected_failures.toml")
+EXPECTED_IN_OLDER = Path(__file__).with_name("expected_in_older.toml")
 CLASSES = ("internals", "deliberate difference", "missing feature", "known fault")
 
 

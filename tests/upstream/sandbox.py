@@ -14,6 +14,7 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
+from tests.upstream import older
 from tests.upstream.results import Outcome, Result
 
 HOOKS = Path(__file__).with_name("hooks.sh")
@@ -87,11 +88,37 @@ def write_wrappers(scratch, programs, names):
         wrapper.chmod(0o755)
 
 
+def link_netcat(scratch):
+    """OVN's tests expect `nc` to be Nmap's."""
+    if ncat := shutil.which("ncat", path=PATH):
+        (scratch / "bin/nc").symlink_to(ncat)
+
+
 def search_path(scratch, trees, file):
     folders = [scratch / "bin", *(trees.ovs / name for name in OVS_FOLDERS), trees.of(file) / "tests"]
     if file.project == "ovn":
         folders += [trees.ovn / name for name in OVN_FOLDERS]
     return ":".join(map(str, folders))
+
+
+@cache
+def script_of(suite):
+    return suite.read_text(encoding="latin-1")
+
+
+def write_script(scratch, case, trees):
+    """Copy the suite's script without the other tests, and return the copy. The script searches itself for a test."""
+    whole = script_of(trees.suite(case.file))
+    script = whole
+    if (first_test := whole.find("\n#AT_START_1\n")) >= 0:
+        last_line = f"\n#AT_STOP_{case.number}\n"
+        own_test = whole[whole.index(f"\n#AT_START_{case.number}\n") : whole.index(last_line)]
+        script = whole[:first_test] + own_test + last_line
+    if older.older_release(trees.ovn):
+        script = older.adapted(script, trees.ovn)
+    copy = scratch / case.file.suite
+    copy.write_text(script, encoding="latin-1")
+    return copy
 
 
 def own_logs(scratch):
@@ -150,6 +177,8 @@ def run(case, trees, programs, logs, *, limit, patience):
     with tempfile.TemporaryDirectory(prefix="at", ignore_cleanup_errors=True) as name:
         scratch = Path(name)
         write_wrappers(scratch, programs, file.programs)
+        if file.project == "ovn":
+            link_netcat(scratch)
         (scratch / "atlocal").write_text(settings(trees.of(file), trees.ovs) + HOOKS.read_text())
         environment = {
             "PATH": PATH,
@@ -160,7 +189,7 @@ def run(case, trees, programs, logs, *, limit, patience):
         }
         suite = [
             "bash",
-            trees.suite(file),
+            write_script(scratch, case, trees),
             f"AUTOTEST_PATH={search_path(scratch, trees, file)}",
             "--debug",
             str(case.number),

@@ -33,6 +33,13 @@ echo "  $3: title ok"
 """
 
 
+def write_files(folder, files):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+        (folder / name).chmod(0o755)
+
+
 @pytest.fixture
 def command(tmp_path):
     if sandbox.lack():
@@ -42,10 +49,7 @@ def command(tmp_path):
         ("tests/atlocal", "tests/testpki-cacert.pem", "vswitchd/ovs-vswitchd", "bin/ovs-vswitchd"), "#!/bin/sh\n"
     )
     files["bin/pyovn"] = "#!/bin/sh\necho commit 1234"
-    for name, text in files.items():
-        (tmp_path / name).parent.mkdir(exist_ok=True)
-        (tmp_path / name).write_text(text)
-        (tmp_path / name).chmod(0o755)
+    write_files(tmp_path, files)
     places = {"ovs": "", "programs": "bin", "results": "results", "expected": "expected.toml"}
     return lambda *arguments: main(
         [*(f"--{option}={tmp_path / place}" for option, place in places.items()), *arguments]
@@ -115,3 +119,38 @@ def test_files_without_a_built_tree_are_skipped_with_the_reason(tmp_path, capsys
 
 def test_the_expected_failures_are_in_files_that_run():
     assert {name.partition(":")[0] for name in expected_failures()} <= set(catalog.FILES)
+
+
+OLDER_SUITE = """
+at_help_all="1;ovn.at:1;reads a table that has moved;;
+2;ovn.at:5;fails with both;;
+3;ovn.at:9;fails once more with ours;;
+"
+at_groups_all=
+. ./atlocal
+PATH=${1#*=}:$PATH at_status_file=status
+$at_traceon
+controller=$(ovn-controller)
+case $3 in
+1) set -- table=43 "resubmit(,39)" 1; test "${1#*=} ${2#*,}" = "49 44)" || exit;;
+2) at_fn_check_skip 99 ovn.at:6;;
+3) at_fn_check_skip 99 ovn.at:10; test $controller = theirs || at_fn_check_skip 99 ovn.at:11;;
+esac
+echo "  $3: title ok"
+"""
+
+
+def test_in_an_older_tree_a_check_may_fail_only_if_it_fails_with_upstreams_controller(command, tmp_path, capsys):
+    files = {
+        "tests/testsuite": OLDER_SUITE,
+        "config.h": '#define PACKAGE_VERSION "24.03.6"',
+        "controller/lflow.h": "#define OFTABLE_REMOTE_OUTPUT 39\n#define OFTABLE_LOG_EGRESS_PIPELINE 42",
+        "bin/ovn-controller": "#!/bin/sh\necho ours",
+        "peer/bin/ovn-controller": "#!/bin/sh\necho theirs",
+    }
+    write_files(tmp_path, files)
+    older = (f"--ovn={tmp_path}", f"--peer={tmp_path}/peer")
+    assert command(*older, "ovn.at:1,2") == 0
+    assert "| All | 1 / 2 | 1 |" in capsys.readouterr().out
+    assert command(*older, "ovn.at") == 1
+    assert "fails only with pyovn: ovn.at: fails once more with ours" in capsys.readouterr().out
