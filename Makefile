@@ -25,7 +25,7 @@ BUILT := build/compiled-O$(or $(PYOVN_OPT_LEVEL),2)$(if $(findstring sanitize,$(
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-previous test-previous-quick test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
+.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-previous test-previous-quick test-dist dist bundle deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -105,6 +105,10 @@ test-dist: dist  ## Build the release files, and test each
 # All files of a release, in dist/. This needs Debian 12 on x86-64, and compiles for some minutes.
 dist: $(VENV)/.developing  ## Build the release files
 	sh release/build.sh dist $(CURDIR)/$(BIN)/python
+
+# The archive for /opt/pyovn, in dist/. It needs micromamba. PYOVN_COMPILED=0 leaves out the compiled modules.
+bundle:  ## Build the archive with its own Python
+	$(PYTHON) release/bundle.py dist
 
 # Real cloud software on real daemons, as root: CLOUDS=openstack chooses one. OVNKUBE is the directory with the programs of ovn-kubernetes.
 test-clouds: $(VENV)/.developing system  ## Test real cloud software, as root
@@ -216,7 +220,7 @@ system-kernels: system
 	@sh tests/integration/system.sh iperf3 conntrack nftables qemu-system-x86 cpio kmod xz-utils
 
 system-clients:
-	@sh tests/integration/system.sh debootstrap debhelper build-essential python3-dev python3-pip python3-venv
+	@sh tests/integration/system.sh debootstrap debhelper build-essential python3-dev python3-pip python3-venv qemu-system-x86 cpio kmod xz-utils
 
 # A Python without `ensurepip` (Debian's) gets a virtual environment without pip, and the system's pip installs into it.
 $(VENV)/bin/python:

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Build all files of a release into FOLDER. PYTHON must have setuptools. PYOVN_COMPILED=0 makes a quick trial, without the wheel for hosts
-# and with an uncompiled Debian package.
+# and with an uncompiled Debian package and bundle.
 #
 #   build.sh FOLDER PYTHON
 set -eu
@@ -8,6 +8,7 @@ mkdir -p "$1"
 folder=$(realpath "$1") python=$2 compiled=${PYOVN_COMPILED:-1}
 cd "$(dirname "$0")/.."
 dpkg-checkbuilddeps || { echo "make dist: this needs Debian 12, and \`apt-get build-dep ./\` first" >&2; exit 1; }
+command -v micromamba >/dev/null || { echo "make dist: the bundle needs micromamba" >&2; exit 1; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -35,6 +36,7 @@ if [ "$compiled" != 0 ]; then
     packaged=$(echo "$work"/pyovn-*-linux_*.whl)
 fi
 PYOVN_WHEEL=$packaged sh debian/build.sh "$work"
+"$python" release/bundle.py "$work" "$packaged" >/dev/null
 
 (cd "$work" && sha256sum pyovn* >SHA256SUMS)
 rm -f "$folder"/pyovn[-_]*

@@ -3,6 +3,7 @@
 import os
 import re
 import subprocess
+import sys
 import zipfile
 from pathlib import Path
 
@@ -15,6 +16,8 @@ DIST = Path(os.environ.get("PYOVN_DIST", ROOT / "dist")).resolve()
 IS_COMPILED = os.environ.get("PYOVN_COMPILED") != "0"
 PYTHON = "/usr/bin/python3"
 FOR_HOSTS = "pyovn-*-linux_*.whl"
+BUNDLE = "pyovn-bundle-*.tar.gz"
+COMPONENTS = "pyovn-bundle-*-components.txt"
 FILES = (
     "pyovn-[0-9]*.tar.gz",
     "pyovn-*-none-any.whl",
@@ -24,6 +27,8 @@ FILES = (
     "pyovn_tools-*-none-any.whl",
     "pyovn-tools_*.deb",
     "pyovn-tools-*.pyz",
+    BUNDLE,
+    COMPONENTS,
 )
 FRAME = (
     "eth(src=02:00:00:00:00:01,dst=02:00:00:00:00:02),eth_type(0x0800),ipv4(src=10.0.0.1,dst=10.0.0.2,proto=17),"
@@ -62,9 +67,12 @@ def run(tmp_path):
 
 
 def install(run, tmp_path, package):
-    """Install a wheel or sdist into a new virtual environment, or unpack a Debian package; returns the directory of the
-    programs.
+    """Install a wheel or sdist into a new virtual environment, or unpack a Debian package or the bundle; returns the
+    directory of the programs.
     """
+    if package.match(BUNDLE):
+        run("tar", "-xf", package)
+        return tmp_path / "pyovn/current/bin"
     if package.suffix == ".deb":
         run("dpkg-deb", "--extract", package, "root")
         # The package's interpreter is a relative link to the system's.
@@ -101,7 +109,8 @@ def test_pure_wheels_have_no_extension_modules():
 
 
 @pytest.mark.parametrize(
-    ("pattern", "is_compiled"), list(zip(FILES[:4], ("false", "false", "true", str(IS_COMPILED).lower())))
+    ("pattern", "is_compiled"),
+    list(zip((*FILES[:4], BUNDLE), ("false", "false", "true", *2 * [str(IS_COMPILED).lower()]))),
 )
 def test_switch_forwards_a_miss(run, tmp_path, pattern, is_compiled):
     if pattern == FOR_HOSTS and not IS_COMPILED:
@@ -173,3 +182,29 @@ def test_one_file_does_not_use_a_cache_that_others_can_write(run, tmp_path):
     assert explains_a_drop(run, file("*.pyz"), TMPDIR=str(tmp_path / "temporary"))
     assert not any((tmp_path / "cache/pyovn").iterdir())
     eventually(lambda: not any((tmp_path / "temporary").iterdir()))
+
+
+def test_bundle_is_one_directory_that_names_its_components(run, tmp_path):
+    names = run("tar", "-tf", file(BUNDLE)).split()
+    assert {name.partition("/")[0] for name in names} == {"pyovn"} and names[-1] == "pyovn/current"
+    build = install(run, tmp_path, file(BUNDLE)).parent
+    assert int(run("du", "-sm", "pyovn").split()[0]) <= 118
+    _, *components = map(str.split, file(COMPONENTS).read_text().splitlines())
+    assert {"python", "openssl", "msgspec", "pyovn"} <= {name for name, *_ in components}
+    assert [name for name, *_ in components if not any((build / "licenses" / name).iterdir())] == []
+
+
+def test_bundle_ignores_the_variables_of_python(run, tmp_path):
+    programs = install(run, tmp_path, file(BUNDLE))
+    (tmp_path / "json.py").write_text("raise SystemExit(9)")
+    env = {"PYTHONHOME": "/none", "PYTHONPATH": str(tmp_path), "PYTHONMALLOC": "none", "PYTHONIOENCODING": "none"}
+    assert explains_a_drop(run, tmp_path / "pyovn/bin/pyovn", **env)
+    for program in programs.glob("[ov]*"):
+        assert run(program, "--help", **env)
+
+
+def test_bundle_has_every_library_that_pyovn_imports(run, tmp_path):
+    (python,) = install(run, tmp_path, file(BUNDLE)).glob("python3*")
+    sources = "".join(path.read_text() for path in (ROOT / "pyovn").rglob("*.py"))
+    imported = set(re.findall(r"^ *(?:import|from) (\w+)", sources, re.M)) & sys.stdlib_module_names
+    run(python, "-I", "-c", f"import h11, msgspec, yaml, {', '.join(imported - {'readline'})}")

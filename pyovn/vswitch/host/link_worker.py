@@ -374,7 +374,7 @@ def _spawn() -> tuple[subprocess.Popen[bytes], ChildChannel]:
     ours, theirs = socket.socketpair()
     with ours, theirs, open("/proc/self/stat", "rb") as stat:
         descriptors = theirs.fileno(), stat.fileno()
-        command = [sys.executable, "-S", "-P", "-c", _PROGRAM, packages, *map(str, descriptors)]
+        command = [sys.executable, "-I", "-S", "-c", _PROGRAM, packages, *map(str, descriptors)]
         # Do not share standard error: it may still be a pipe whose reader waits for `--detach` to close it.
         nothing = subprocess.DEVNULL
         process = subprocess.Popen(command, stdin=nothing, stdout=nothing, stderr=nothing, pass_fds=descriptors)

@@ -1,0 +1,7 @@
+#!/bin/sh
+# @PROGRAM@ in the bundle. Its path is resolved, so that a daemon keeps loading the modules of its own build after an upgrade.
+self=$(command -p readlink -f "$0")
+build=${self%/bin/*}
+exec "$build/bin/@PYTHON@" -I -S -B -X utf8 -c \
+    'import sys; sys.path.append(sys.argv.pop(1)); sys.argv[0] = "@PROGRAM@"; from @MODULE@ import main; sys.exit(main())' \
+    "$build/lib/@PYTHON@/site-packages" "$@"
