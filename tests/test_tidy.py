@@ -61,7 +61,7 @@ RUNTIME_ONLY = {
 }
 ON_THE_SYSTEM = (
     "runtime/", "controller/kernel/", "daemons/real/", "lab/real/", "programs/client/", "programs/services/",
-    "vswitch/host/", "vswitch/datapath/ebpf/", "vswitch/datapath/module/",
+    "programs/replacement/", "vswitch/host/", "vswitch/datapath/ebpf/", "vswitch/datapath/module/",
 )  # fmt: skip
 """The only directories whose modules may import the modules in `RUNTIME_ONLY`."""
 SYSTEM = re.compile(

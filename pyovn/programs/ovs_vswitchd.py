@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import os
+import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from pyovn import __version__
+from pyovn.cli.version import OVS_VERSION
 from pyovn.programs.client.ending import entry_point
+from pyovn.programs.replacement import ORIGINAL
 
 if TYPE_CHECKING:
     from pyovn.daemons.real.program import Process, Program
@@ -15,6 +20,11 @@ if TYPE_CHECKING:
 
 @entry_point
 def main(argv: Sequence[str] | None = None) -> int:
+    if ORIGINAL in os.environ and sys.argv[1:] == ["--version"]:
+        # Upstream's ovs-ctl copies the last word of the first line to the column `ovs_version`.
+        sys.stdout.write(f"ovs-vswitchd (Open vSwitch) {OVS_VERSION}\npyovn {__version__}\n")
+        return 0
+
     from pyovn.daemons.real.program import run_program
     from pyovn.runtime.process.preload import await_start
 
@@ -36,9 +46,6 @@ def import_switch() -> None:
 
 def _preload() -> None:
     """Do the part of the start that needs nothing from the previous ovs-vswitchd, which still handles packets."""
-    import os
-    import sys
-
     from pyovn.core.paths import ovs_paths
     from pyovn.runtime.linux.netdev import read_link
     from pyovn.vswitch.datapath.ebpf.compiled_programs import compiled

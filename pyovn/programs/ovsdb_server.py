@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import os
 import sys
 from dataclasses import replace as with_fields
 
@@ -12,6 +13,8 @@ from pyovn.daemons import ovsdb_server
 from pyovn.daemons.real import replay_options
 from pyovn.daemons.real.program import MANY, Process, Program, run_program, run_until_child_ends
 from pyovn.programs.client.ending import entry_point
+from pyovn.programs.replacement import ORIGINAL
+from pyovn.programs.replacement.clustered import hand_over
 from pyovn.runtime.process.restart_state import Memory
 
 OPTIONS = (
@@ -25,6 +28,8 @@ log = logging.getLogger("ovsdb_server")
 
 @entry_point
 def main() -> None:
+    if original := os.environ.get(ORIGINAL):
+        hand_over(PROGRAM, original, sys.argv[1:])
     # Changes made at run time are kept in memory shared with the monitor process, so they survive a crash.
     memory = Memory()
     sys.exit(run_program(with_fields(PROGRAM, setup=lambda process: setup(process, memory))))

@@ -70,6 +70,11 @@ COMMANDS = {
         "print or serve the Prometheus metrics of this host or central node",
     ),
     "graph": ("pyovn.programs.subcommands.graph:main", "draw the logical network and the hosts as text or SVG"),
+    "replace": (
+        "pyovn.programs.subcommands.replace:replace",
+        "put pyovn's daemon in the place of upstream's, or check whether that is safe",
+    ),
+    "restore": ("pyovn.programs.subcommands.replace:restore", "put upstream's daemon back after `pyovn replace`"),
     "help": (
         "pyovn.programs.manual.reader:main",
         "print a man page, such as `checks`, `json` or `ovn-nb`; `help topics` lists them",

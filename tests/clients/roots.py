@@ -1,4 +1,4 @@
-"""Debian 12 root file systems as overlayfs layers.
+"""Debian root file systems as overlayfs layers.
 
 Each is built once, with network access, and kept in a cache directory.
 """
@@ -43,12 +43,30 @@ SYSTEM = Layer(
 )
 """The base layer of every machine, which also has the downloaded dependencies of pyovn's package."""
 
+UPSTREAM = Layer(
+    "upstream",
+    f"""
+    echo force-unsafe-io >/etc/dpkg/dpkg.cfg.d/unsafe-io
+    apt-get update -q
+    {APT} systemd dbus iproute2 iputils-ping procps busybox-static ethtool xz-utils ovn-central ovn-host
+    mkdir /opt/packages; cd /opt/packages
+    apt-get download openvswitch-common openvswitch-switch ovn-common ovn-central ovn-host
+    rm -f /etc/openvswitch/system-id.conf /var/lib/openvswitch/conf.db
+    """,
+)
+"""Debian's own OVN and Open vSwitch. The packages' files stay in /opt/packages, for tests of upgrades."""
+
 
 def root(*layers: Layer) -> str:
-    """The `lowerdir` option of overlayfs for a root file system with these layers."""
-    lower = str(_cached("bookworm", _bootstrap))
-    recipe = hashlib.sha256()
-    for layer in (SYSTEM, *layers):
+    """The `lowerdir` option of overlayfs for Debian 12 with these layers."""
+    return root_of("bookworm", SYSTEM, *layers)
+
+
+def root_of(suite: str, *layers: Layer) -> str:
+    """The `lowerdir` option of overlayfs for a minimal Debian of any release, with these layers."""
+    lower = str(_cached(suite, lambda folder: _bootstrap(suite, folder)))
+    recipe = hashlib.sha256(suite.encode())
+    for layer in layers:
         recipe.update(repr(layer).encode())
         made = _cached(
             f"{layer.name}-{recipe.hexdigest()[:8]}",
@@ -71,9 +89,9 @@ def _cached(name: str, make: Callable[[Path], None]) -> Path:
     return CACHE / name
 
 
-def _bootstrap(folder: Path) -> None:
+def _bootstrap(suite: str, folder: Path) -> None:
     """Run debootstrap in its own mount namespace, so that its mounts disappear however it ends."""
-    _run("unshare", "--mount", "debootstrap", "--variant=minbase", "bookworm", folder / "upper")
+    _run("unshare", "--mount", "debootstrap", "--variant=minbase", suite, folder / "upper")
 
 
 def _make(layer: Layer, lower: str, folder: Path) -> None:

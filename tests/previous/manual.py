@@ -11,6 +11,7 @@ NOT_AS_WRITTEN = {
     r"wait-until|--nb=(?!nb\.db)|undo \w": "it needs a VM, an archive or a transaction of its page",
     r"^pyovn (observe|map)|--watch|--serve|^pyovn lab(?!.* -c )": "it does not end by itself",
     r"^pyovn doctor|--probe": "its time limits are too short for a busy machine",
+    r"^pyovn (replace|restore)": "it would change the programs of this machine",
 }
 """Patterns of the other lines, with reasons. The cases in `scripts/` give such commands other arguments."""
 

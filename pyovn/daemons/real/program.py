@@ -195,9 +195,8 @@ class Process(DaemonProcess):
 def run_program(program: Program, arguments: Sequence[str] | None = None, env: Mapping[str, str] | None = None) -> int:
     """Run `program` until it is told to stop; returns the exit status."""
     env = os.environ if env is None else env
-    known = (*chain(*shared_options(program).values()), *program.options)
     try:
-        options = parse_options(sys.argv[1:] if arguments is None else arguments, known)
+        options = options_of(program, sys.argv[1:] if arguments is None else arguments)
     except OptionError as error:
         return _refuse(program.name, str(error))
     if "help" in options:
@@ -214,6 +213,10 @@ def run_program(program: Program, arguments: Sequence[str] | None = None, env: M
         return _run(program, options, env)
     except (ProgramError, TapeError, DaemonError) as error:
         return _refuse(program.name, str(error))
+
+
+def options_of(program: Program, arguments: Sequence[str]) -> Options:
+    return parse_options(arguments, (*chain(*shared_options(program).values()), *program.options))
 
 
 def run_until_child_ends(process: Process, command: str) -> None:

@@ -17,6 +17,7 @@ from pyovn.diagnostics.doctor import (
     ports,
     probes,
     redundancy,
+    replaced,
     tls_files,
     tunnels,
 )
@@ -50,6 +51,7 @@ class Role(Enum):
     IPSEC_HOST = "a host with ovs-monitor-ipsec"
     INTERCONNECTION = "a machine with ovn-ic"
     DATABASE_FILES = "a machine with a database file"
+    REPLACED = "a machine on which `pyovn replace` has run"
     PROBING_HOST = "a host, with --probe"
     ANY = "every machine"
 
@@ -91,6 +93,7 @@ CHECKS = {
     "MAC bindings": Check(physical.mac_bindings, Role.HOST_OR_CENTRAL, sees_changes=True),
     "MAC tables": Check(mac_tables, Role.HOST),
     "disk space": Check(daemons.disk_space, Role.DATABASE_FILES),
+    "replacements": Check(replaced.replacements, Role.REPLACED),
     "certificates": Check(tls_files.certificates, Role.ANY),
     # The pings of this check find an absent peer, which the next check cannot tell from a firewall.
     "path MTUs": Check(probes.path_mtus, Role.PROBING_HOST),
@@ -141,6 +144,7 @@ def _roles(node: Node, *, probe: bool) -> set[Role]:
         Role.RELAY: node.has_relay,
         Role.IPSEC_HOST: node.is_host and node.has_ipsec_monitor,
         Role.INTERCONNECTION: node.has_interconnection_daemon,
+        Role.REPLACED: bool(replaced.replaced_files(node)),
         Role.PROBING_HOST: node.is_host and probe,
     }
     if any(applies.values()):

@@ -24,6 +24,7 @@ from pyovn.diagnostics.policy.difference import TrafficChange
 from pyovn.diagnostics.policy.expectations import CheckResult
 from pyovn.ovsdb.manual import attribute_docs
 from pyovn.programs.manual.page import Entry, Heading, Page, Paragraph, Part
+from pyovn.programs.replacement.results import Concern, Plan, Step
 
 _OUTPUTS: dict[str, tuple[type, ...]] = {
     "pyovn why, for two endpoints": (Answer, WithHistory),
@@ -31,12 +32,14 @@ _OUTPUTS: dict[str, tuple[type, ...]] = {
     "pyovn check": (CheckSummary,),
     "pyovn preview": (Consequences, PreviewSummary),
     "pyovn problems": (Summary,),
+    "pyovn replace and pyovn restore": (Plan,),
 }
 """The classes that give each output its keys."""
 _NESTED: dict[type, str] = {
     Hop: "hop", Row: "row", TrafficLine: "traffic line", CheckResult: "result", TrafficChange: "traffic change",
     FlowChange: "flow change", NewProblem: "new problem", Dependency: "dependency", Finding: "problem",
     History: "history", Transaction: "transaction", ProbeResult: "probe", Suggestion: "suggestion",
+    Step: "step", Concern: "concern",
 }  # fmt: skip
 """The names of the objects inside the outputs."""
 _OTHER_TYPES: dict[type, str] = {
@@ -66,7 +69,7 @@ def page() -> Page:
     parts.append(Heading("NESTED OBJECTS"))
     for nested, title in _NESTED.items():
         parts += Heading(title, 2), *_keys(nested)
-    return Page("pyovn-json", 7, "the keys in the JSON of why, check, preview and problems", tuple(parts))
+    return Page("pyovn-json", 7, "the keys in the JSON of why, check, preview, problems and replace", tuple(parts))
 
 
 def _keys(declared: type) -> Iterator[Entry]:

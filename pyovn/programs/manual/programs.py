@@ -36,6 +36,7 @@ from pyovn.programs import (
 )
 from pyovn.programs.manual import management
 from pyovn.programs.manual.page import Entry, Example, Heading, Page, Paragraph, Part
+from pyovn.programs.subcommands.replace import REPLACE_USAGE, RESTORE_USAGE
 
 DAEMONS: Mapping[Program, str] = {
     ovn_northd.PROGRAM: """
@@ -95,8 +96,8 @@ CTL = ("nbctl", "sbctl", "icnbctl", "icsbctl", "vsctl", "vtepctl")
 """The packages of programs that edit a database."""
 
 _PYOVN_PAGES = (
-    "See pyovn-why(1), pyovn-check(1), pyovn-problems(1), pyovn-preview(1), pyovn-doctor(1), pyovn-observe(1) and "
-    "pyovn-metrics(1)."
+    "See pyovn-why(1), pyovn-check(1), pyovn-problems(1), pyovn-preview(1), pyovn-doctor(1), pyovn-observe(1), "
+    "pyovn-metrics(1), pyovn-replace(1) and pyovn-restore(1)."
 )
 _JSON = Paragraph("pyovn-json(7) describes the output of `--json`.")
 _CHECK = Paragraph("See pyovn-why(1), and pyovn-json(7) for the output of `--json`.")
@@ -137,6 +138,8 @@ def pages() -> Iterator[Page]:
         (Example(inspection.PREVIEW_USAGE), _JSON),
     )
     yield Page("pyovn-doctor", 1, "finds the faults of a host or central node", (Example(doctor.USAGE),))
+    yield Page("pyovn-replace", 1, "puts pyovn's daemon in the place of upstream's", (Example(REPLACE_USAGE), _JSON))
+    yield Page("pyovn-restore", 1, "puts upstream's daemon back", (Example(RESTORE_USAGE), _JSON))
     yield Page(
         "pyovn-observe", 1, "prints a host's drops and new connections as they happen", (Example(observe.USAGE),)
     )

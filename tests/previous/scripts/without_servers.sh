@@ -49,3 +49,10 @@ ovsdb-tool db-sid first.db
 ovsdb-tool db-local-address first.db
 ovsdb-tool check-cluster first.db
 ovsdb-tool cluster-to-standalone standalone.db first.db
+
+# replace and restore (since 26.3.11)
+install -D /bin/true upstream/sbin/ovsdb-server
+pyovn replace --prefix=upstream --check --json --timeout=60  # 2
+pyovn replace --prefix=upstream --force ovsdb-server
+pyovn restore --prefix=upstream --check --json --timeout=60
+pyovn restore --prefix=upstream --force ovsdb-server

@@ -1,0 +1,230 @@
+"""`pyovn replace` and `pyovn restore` on an imitated installation. tests/clients has real ones."""
+
+import fcntl
+import json
+import os
+import subprocess
+import sys
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from pyovn.diagnostics.doctor import replaced
+from pyovn.diagnostics.doctor.node import Node
+from pyovn.ovsdb.storage.log import encode
+from pyovn.programs.client.local_system import LocalSystem
+from pyovn.programs.replacement.files import InstalledFile, State
+from pyovn.programs.subcommands import replace as commands
+from pyovn.schemas import schema_of_file
+
+BIN = Path(sys.executable).parent
+DAEMONS = ("bin/ovn-controller", "bin/ovn-northd", "sbin/ovs-vswitchd", "sbin/ovsdb-server")
+ORIGINAL = '#!/bin/sh\necho "original $* 25.03.0"\n'
+LIBRARY = """
+rundir=${{{0}_RUNDIR-'{1}/run'}}
+logdir=${{{0}_LOGDIR-'{1}/log'}}
+sysconfdir=${{{0}_SYSCONFDIR-'{1}/etc'}}
+    dbdir='{1}/db'
+"""
+ROW = "00000000-0000-4000-8000-000000000001"
+
+
+def old_schema(name):
+    schema = schema_of_file(name).to_json() | {"version": "1.0.0"}
+    schema["tables"]["Meter"] = {"columns": {"unit": {"type": "string"}}, "isRoot": True}
+    return schema
+
+
+@pytest.fixture
+def prefix(tmp_path, monkeypatch):
+    monkeypatch.setattr(os, "environ", {"PATH": "/nonexistent"})
+    top = tmp_path / "with space"
+    files = dict.fromkeys(DAEMONS, ORIGINAL)
+    files["share/ovn/scripts/ovn-lib"] = LIBRARY.format("OVN", top)
+    files["share/openvswitch/scripts/ovs-lib"] = LIBRARY.format("OVS", top)
+    for name in ("ovn-nb.ovsschema", "ovn-sb.ovsschema"):
+        files[f"share/ovn/{name}"] = json.dumps(old_schema(name))
+    files["db/ovnnb_db.db"] = encode(old_schema("ovn-nb.ovsschema")).decode()
+    for name, text in files.items():
+        (top / name).parent.mkdir(parents=True, exist_ok=True)
+        (top / name).write_text(text)
+        (top / name).chmod(0o750)
+    return top
+
+
+@pytest.fixture
+def pyovn(prefix, capsys):
+    def run(line, status=0):
+        verb, *words = line.split()
+        result = getattr(commands, verb)([f"--prefix={prefix}", *words])
+        printed = "".join(capsys.readouterr())
+        assert result == status, printed
+        return printed
+
+    return run
+
+
+def files_in(folder):
+    return {path: (path.read_bytes(), path.stat().st_mode) for path in folder.rglob("*") if path.is_file()}
+
+
+def output_of(*command, **env):
+    return subprocess.check_output(command, env=env, text=True, timeout=60)
+
+
+def test_both_commands_can_be_repeated_and_leave_nothing_behind(prefix, pyovn):
+    before = files_in(prefix)
+    assert "not checked: releases" in pyovn("replace ovn-controller")
+    pyovn("replace ovn-controller")
+    assert "pyovn" in output_of(prefix / "bin/ovn-controller", "--version")
+    assert [step["state"] for step in json.loads(pyovn("replace --json"))["steps"]] == ["replaced", *4 * ["original"]]
+    for _ in range(2):
+        pyovn("restore ovn-controller")
+        assert files_in(prefix) == before
+
+
+def test_check_changes_nothing_and_does_not_pass_what_it_cannot_see(prefix, pyovn):
+    before = files_in(prefix)
+    steps = json.loads(pyovn("replace --check --json", 2))["steps"]
+    assert [step["program"] for step in steps if step["verdict"] != "not checked"] == ["schemas"]
+    assert (steps[0]["program"], steps[-1]["program"]) == ("ovn-controller", "ovn-northd")
+    assert files_in(prefix) == before
+
+
+def test_daemon_has_the_directories_of_the_installation_unless_variables_name_others(prefix, pyovn):
+    pyovn("replace ovsdb-server")
+    usage = (prefix / "sbin/ovsdb-server", "--help")
+    assert f"{prefix}/run (sockets), {prefix}/db (databases), {prefix}/log (logs)" in output_of(*usage)
+    assert "/r (sockets), /e/openvswitch (databases)" in output_of(*usage, OVS_RUNDIR="/r", OVS_SYSCONFDIR="/e")
+
+
+@pytest.mark.parametrize("words", ["nothing", "--timeout=0", "--prefix=/nonexistent ovn-northd", "--unknown"])
+def test_bad_input_gets_one_line(prefix, pyovn, words):
+    before = files_in(prefix)
+    assert pyovn(f"replace ovn-controller {words}", 2).count("\n") == 1
+    assert files_in(prefix) == before
+
+
+def test_second_command_is_refused(prefix, pyovn, request):
+    lock = os.open(prefix, os.O_RDONLY)
+    request.addfinalizer(lambda: os.close(lock))
+    fcntl.flock(lock, fcntl.LOCK_EX)
+    assert "is running" in pyovn("replace ovn-controller", 2)
+
+
+@pytest.mark.parametrize("verbs", [["restore"], ["replace", "restore"]])
+def test_upgraded_program_is_not_overwritten_by_the_older_original(prefix, pyovn, verbs):
+    pyovn("replace ovn-controller")
+    (prefix / "bin/ovn-controller").write_text(upgraded := ORIGINAL.replace("25.03.0", "25.03.1"))
+    assert "ovn-controller: undone" in pyovn("replace")
+    for verb in verbs:
+        pyovn(f"{verb} ovn-controller")
+    assert (prefix / "bin/ovn-controller").read_text() == upgraded
+
+
+def test_doctor_reports_overwritten_files_and_a_missing_program(prefix, pyovn, monkeypatch):
+    monkeypatch.setattr(replaced, "PREFIXES", [str(prefix)])
+    node = Node(LocalSystem(1), {}, {})
+    pyovn("replace ovn-northd")
+    assert list(replaced.replacements(node)) == []
+
+    northd = prefix / "bin/ovn-northd"
+    northd.write_text(northd.read_text().replace(str(BIN), "/removed"))
+    (prefix / "share/ovn/ovn-sb.ovsschema").write_text(json.dumps(old_schema("ovn-sb.ovsschema")))
+    missing, overwritten = replaced.replacements(node)
+    assert "has been removed" in missing.problem and output_of(northd).startswith("original")
+    assert overwritten.fix.startswith("pyovn replace schemas")
+
+    pyovn("replace ovn-northd")
+    assert list(replaced.replacements(node)) == []
+
+
+def is_killed_in(work, calls):
+    """Run `work` in a process that dies before a change of the file system, after it has made this many."""
+    if child := os.fork():
+        status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+        assert status in (0, 9)
+        return status == 9
+    made = count()
+    events = ("open", "os.rename", "os.remove", "os.mkdir", "os.rmdir", "os.chmod")
+    sys.addaudithook(lambda event, _: event in events and next(made) == calls and os._exit(9))
+    try:
+        work()
+        os._exit(0)
+    finally:
+        os._exit(1)
+
+
+@pytest.mark.parametrize("replaces_again", [False, True])
+def test_interruption_at_any_point_leaves_a_program_and_loses_no_original(prefix, replaces_again):
+    file = InstalledFile(str(prefix), "ovn-controller")
+    before = files_in(prefix)
+    script = b"# pyovn replace"
+    for calls in count():
+        if not is_killed_in(lambda: (file.replace(script), file.restore()), calls):
+            break
+        assert file.path.read_bytes() in (ORIGINAL.encode(), script) and os.access(file.path, os.X_OK)
+        if replaces_again:
+            file.replace(script)
+            assert file.state is State.REPLACED
+        file.restore()
+        assert files_in(prefix) == before
+    assert calls > 20
+
+
+def test_northd_brings_schemas_and_a_backup_and_stays_once_the_database_is_converted(prefix, pyovn):
+    database = prefix / "db/ovnnb_db.db"
+    before = files_in(prefix)
+    (backup,) = json.loads(pyovn("replace --json ovn-northd"))["backups"]
+    output_of(BIN / "ovsdb-tool", "convert", database, prefix / "share/ovn/ovn-nb.ovsschema")
+    converted = files_in(prefix)
+    for program in ("ovn-northd", "schemas"):
+        assert "has been converted" in pyovn(f"restore {program}", 1)
+    database.write_text("damaged")
+    assert "may have been converted" in pyovn("restore schemas", 1)
+    database.write_bytes(converted[database][0])
+    assert files_in(prefix) == converted
+
+    os.replace(backup, database)
+    pyovn("restore ovn-northd")
+    assert files_in(prefix).items() >= before.items()
+
+
+def test_second_attempt_puts_its_backup_at_the_usual_name_and_keeps_the_first(prefix, pyovn):
+    database = prefix / "db/ovnnb_db.db"
+    first = database.read_bytes()
+    pyovn("replace schemas")
+    pyovn("restore schemas")
+    database.write_bytes(second := first + encode({"Logical_Switch": {ROW: {"name": "new"}}}))
+    pyovn("replace schemas")
+    assert [Path(f"{database}.before-pyovn{end}").read_bytes() for end in ("", ".1")] == [second, first]
+
+
+def test_schemas_are_refused_if_the_conversion_would_fail(prefix, pyovn):
+    with (prefix / "db/ovnnb_db.db").open("ab") as database:
+        database.write(encode({"Meter": {ROW: {"unit": "of a patched OVN"}}}))
+    before = files_in(prefix)
+    assert "would start with an empty database" in pyovn("replace ovn-controller ovn-northd", 1)
+    assert files_in(prefix) == before
+
+
+def test_current_schemas_are_left_alone(prefix, pyovn):
+    for file in prefix.glob("share/ovn/*.ovsschema"):
+        file.write_text(json.dumps(schema_of_file(file.name).to_json()))
+    before = files_in(prefix)
+    pyovn("replace schemas")
+    assert files_in(prefix) == before
+
+
+def test_server_hands_only_clustered_files_to_the_original(prefix, pyovn):
+    pyovn("replace ovsdb-server")
+    server = prefix / "sbin/ovsdb-server"
+    member = prefix / "db/member.db"
+    output_of(BIN / "ovsdb-tool", "create-cluster", member, prefix / "share/ovn/ovn-sb.ovsschema", "unix:raft")
+    (config := prefix / "config.json").write_text(json.dumps({"databases": {str(member): None}}))
+    for words in ([member], ["--config-file", config], [f"--config-file={config}"], ["--of-upstream", member]):
+        arguments = [f"--log-file={prefix}/server.log", *map(str, words)]
+        assert output_of(server, *arguments) == f"original {' '.join(arguments)} 25.03.0\n"
+    assert (prefix / "server.log").read_text().count("pyovn executes upstream's") == 3
+    assert output_of(server, "--unixctl=none", "--run=echo served", prefix / "db/ovnnb_db.db") == "served\n"
