@@ -2,7 +2,7 @@
 
 A suite that has passed on this commit does not run again, so the command resumes an interrupted run. The exit status is
 0 only if all suites, or all that --only names, have passed on this commit. Some suites need root, PYOVN_REFERENCE, or
-OVS_TREE and OVN_TREE. UPSTREAM, SOAK and OVNKUBE are passed on.
+PYOVN_OLDER, OVS_TREE and OVN_TREE. UPSTREAM, SOAK and OVNKUBE are passed on.
 """
 
 import argparse
@@ -81,7 +81,8 @@ def all_suites(options, commit):
     yield Suite("test-uplinks", ("test-uplinks",), modules)
     yield Suite("test-purge", ("test-purge",), modules)
     for cloud in options.clouds:
-        yield Suite(f"cloud-{cloud}", ("test-clouds", f"CLOUDS={cloud}"), modules, (ROOT,))
+        needs = (ROOT, "PYOVN_OLDER") if cloud.endswith("_replaced") else (ROOT,)
+        yield Suite(f"cloud-{cloud}", ("test-clouds", f"CLOUDS={cloud}"), modules, needs)
     yield Suite("soak", ("soak",), modules, (ROOT,), os.environ.get("SOAK", ""), uses_reference=True)
     # That suite resumes by itself, so each commit needs its own directory.
     chosen = os.environ.get("UPSTREAM", "")

@@ -20,6 +20,10 @@ class Node(Machine):
         super().__init__(parent, name)
         self.upstream, self._own_path = upstream, self.environment["PATH"]
         self.use_programs(upstream)
+        if upstream:
+            # The scripts of a copied installation would use the files of the original.
+            places = {"OVS_BINDIR": "bin", "OVS_SBINDIR": "sbin", "OVN_PKGDATADIR": "share/ovn"}
+            self.environment |= {variable: f"{upstream}/{place}" for variable, place in places.items()}
 
     def use_programs(self, installation):
         """Let later commands run the programs of the installation in a directory, or with None those of
@@ -48,8 +52,8 @@ class Node(Machine):
 class Central(Node):
     """Both databases and ovn-northd, on the segment `mgmt`."""
 
-    def __init__(self, parent, fabric):
-        super().__init__(parent, "central")
+    def __init__(self, parent, fabric, upstream=None):
+        super().__init__(parent, "central", upstream)
         fabric.connect(self, "mgmt", f"{CENTRAL}/24")
         self.sh("ovn-ctl start_northd")
         self.nbctl(f"set-connection ptcp:6641:{CENTRAL} -- set Connection . inactivity_probe=60000")

@@ -52,6 +52,8 @@ class Instance(Machine):
             f"ip link add {self.tap} up mtu {self._mtu} type veth peer name {device} mtu {self._mtu} address {mac} "
             f"netns {self.name}"
         )
+        if host.upstream:
+            self.complete_checksums(device)
         ids = {
             "iface-id": self.port,
             "attached-mac": f"'\"{mac}\"'",
@@ -73,14 +75,16 @@ class Instance(Machine):
 class OpenStack:
     """Neutron on a site, with the external network `public`."""
 
-    def __init__(self, site):
+    def __init__(self, site, install=lambda name: None):
+        """`install` takes a machine's name, and returns the directory of its upstream installation, if it has one."""
         self.site = site
-        self.central = site.central = site.add(Central(site.directory, site.fabric))
+        self.central = site.central = site.add(Central(site.directory, site.fabric, install("central")))
         self.api = Api(self.central)
         services.configure(self.central)
         services.start_database(self.central)
         self.hosts = [
-            site.add(Host(site.directory, site.fabric, number, is_gateway=number < 3)) for number in (1, 2, 3)
+            site.add(Host(site.directory, site.fabric, number, is_gateway=number < 3, upstream=install(f"h{number}")))
+            for number in (1, 2, 3)
         ]
         services.start_neutron(self.central, self.api)
         self.public = self.external_network("flat")

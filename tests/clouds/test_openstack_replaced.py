@@ -1,0 +1,76 @@
+"""Neutron starts on an older upstream OVN, which `pyovn replace` changes to pyovn's daemons step by step.
+
+The tests of test_openstack.py then run on the result. `PYOVN_OLDER` names installations, and the last one is used.
+"""
+
+import json
+import os
+import shutil
+
+import pytest
+
+from tests.clouds import probes, test_openstack
+from tests.clouds.openstack.cloud import OpenStack
+from tests.clouds.test_openstack import forwarding_ip, lab  # noqa: F401
+from tests.clouds.test_openstack import shop as upstream_shop  # noqa: F401
+from tests.waiting import eventually
+
+OLDER = os.environ.get("PYOVN_OLDER", "").rpartition(":")[2]
+pytestmark = [test_openstack.pytestmark, pytest.mark.skipif(not OLDER, reason="needs PYOVN_OLDER")]
+
+globals().update((name, test) for name, test in vars(test_openstack).items() if name.startswith("test_"))
+# The logs also have the lines of upstream's daemons, and of the restarts.
+del globals()["test_normal_start_logs_no_warning"]
+
+
+@pytest.fixture(scope="module")
+def cloud(site, tmp_path_factory):
+    """Each machine has its own copy of the installation."""
+    folder = tmp_path_factory.mktemp("installations")
+
+    def install(name):
+        return shutil.copytree(OLDER, folder / name, ignore=shutil.ignore_patterns("*.a", "include", "man"))
+
+    site.outside.complete_checksums("public")
+    yield OpenStack(site, install)
+    shutil.rmtree(folder)
+
+
+def take_step(node, verb, program, *options):
+    line = f"pyovn {verb} --prefix={node.upstream} --json"
+    for command in json.loads(node.sh(f"{line} {program} {' '.join(options)}"))["restart"]:
+        node.sh(command.replace("ovs-ctl", f"ovs-ctl --system-id={node.chassis}") if "ovs-ctl" in command else command)
+    running = {step["program"]: step["running"] for step in json.loads(node.sh(line))["steps"]}
+    assert running[program] == ["pyovn" if verb == "replace" else "upstream"]
+
+
+def replace_switch(host):
+    """Without the kernel module, the bridges' devices do not outlast the switch."""
+    take_step(host, "replace", "ovs-vswitchd", "--force")
+    host.sh(f"ip address replace {host.tunnel_address}/24 dev br-tunnel; ip link set br-tunnel up")
+
+
+@pytest.fixture(scope="module")
+def shop(site, cloud, upstream_shop):  # noqa: F811
+    paths = upstream_shop.paths
+
+    def check_new_connections():
+        cloud.await_events()
+        for client, address in paths:
+            site.reaches(client, address, "tcp/22")
+
+    steps = [(cloud.hosts[0], verb, "ovn-controller") for verb in ("replace", "restore")]
+    steps += [(host, "replace", program) for host in cloud.hosts for program in ("ovn-controller", "ovsdb-server")]
+    steps += [(cloud.central, "replace", program) for program in ("ovn-northd", "ovsdb-server")]
+    check_new_connections()
+    with probes.lasting_traffic(paths) as silences:
+        for step in steps:
+            take_step(*step)
+            check_new_connections()
+    print(f"the longest silences during {len(steps)} steps: {silences}")
+
+    for host in cloud.hosts:
+        replace_switch(host)
+        check_new_connections()
+    eventually(lambda: all(map(cloud.is_alive, cloud.hosts)))
+    return upstream_shop
