@@ -28,7 +28,7 @@ EDITS = {
         Edit("ovsdb/test_overloaded_server.py", "server import SHARE_NS", "scheduler import SHARE_NS", _TUNING),
         Edit("ovsdb/test_server.py", "server import ENOUGH", "scheduler import MAX_OUTPUT_BYTES as ENOUGH", _TUNING),
         Edit("query/test_cell.py", "DIRTY, FEW,", "DIRTY, MAX_TUPLE_READERS as FEW,", _TUNING),
-        Edit("ovsdb/test_crowd.py", "SHARE_NS // 4", "SHARE_NS // 3 + 1", _CLOCK),
+        Edit("ovsdb/test_crowd.py", "len(left) > 4", "len(left) > 3", _CLOCK),
         Edit("ovsdb/test_overloaded_server.py", "SHARE_NS * 2 // 3", "SHARE_NS", _CLOCK),
         Edit(
             "cli/beside.py",
