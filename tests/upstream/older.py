@@ -5,6 +5,7 @@ nothing about pyovn's.
 """
 
 import re
+import shlex
 from dataclasses import replace
 from functools import cache
 
@@ -56,6 +57,15 @@ def adapted(script, tree):
     numbers = new_table_numbers(tree)
     renumbered = TABLE_NUMBER.sub(lambda found: f"{found[1]}{numbers.get(int(found[2]), found[2])}", script)
     return renumbered.replace(LOG_FILTER, LOG_FILTER + HARMLESS_WARNINGS)
+
+
+def write_debug_wrapper(directory, tree):
+    """Renumber the tables that tests get from ovn-debug too."""
+    substitutions = "".join(f"s/^{old}$/{new}/;t;" for old, new in new_table_numbers(tree).items())
+    program = shlex.quote(str(tree / "utilities/ovn-debug"))
+    wrapper = directory / "ovn-debug"
+    wrapper.write_text(f"#!/bin/sh\n{program} \"$@\" | sed '{substitutions}'\n")
+    wrapper.chmod(0o755)
 
 
 def fails_alike(ours, theirs):

@@ -116,6 +116,7 @@ def write_script(scratch, case, trees):
         script = whole[:first_test] + own_test + last_line
     if older.older_release(trees.ovn):
         script = older.adapted(script, trees.ovn)
+        older.write_debug_wrapper(scratch / "bin", trees.ovn)
     copy = scratch / case.file.suite
     copy.write_text(script, encoding="latin-1")
     return copy

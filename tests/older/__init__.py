@@ -1,0 +1,1 @@
+"""pyovn beside older releases of OVN, and the migration from them."""
