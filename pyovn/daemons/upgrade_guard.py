@@ -84,7 +84,10 @@ class UpgradeGuard:
 
     def _conversion(self) -> str:
         assert isinstance(self._southbound, Replica), "a database in this process has been converted at its start"
-        advice = f"back up both databases first, because this is an upgrade to {OWN_RELEASE}"
+        advice = (
+            f"this is an upgrade to {OWN_RELEASE}, so back up both databases first; if upstream's ovn-ctl starts "
+            "them, also run `pyovn replace schemas` there, or its next start may empty them"
+        )
         return command("ovsdb-client", "convert", self._southbound.reconnect.remote, _schema_file(), advice=advice)
 
     def _set_reasons(self, reasons: list[PauseReason]) -> None:

@@ -7,6 +7,7 @@ import pytest
 from pyovn.catalogue.releases import ControllerAge, controller_age
 from pyovn.schemas import sb
 from tests.diagnostics.test_catalogue import faults, problems
+from tests.lab.copies import copy_of
 from tests.older.lab import CHASSIS_CONFIGS, NORTHD, older_lab, register
 
 AGES = {
@@ -104,3 +105,13 @@ def test_operators_pause_outlasts_the_last_old_host(lab):
 def test_database_without_flows_causes_no_pause(lab):
     lab.must("node1", f"ovn-sbctl --all destroy Logical_Flow && {NORTHD} resume")
     assert status(lab) == ACTIVE
+
+
+def test_old_hosts_are_no_problem_in_the_copy_of_an_older_cloud(lab, tmp_path):
+    (tmp_path / "copy").mkdir()
+    for name in ("nb", "sb"):
+        backup = lab.must("node1", f"ovsdb-client backup unix:/var/run/ovn/ovn{name}_db.sock")
+        (tmp_path / f"copy/{name}.db").write_text(backup)
+    copy = copy_of(tmp_path / "copy")
+    assert copy.must("central", f"{NORTHD} status") == ACTIVE
+    assert "too old" not in copy.must("central", "pyovn problems")

@@ -80,7 +80,7 @@ def _upgraded(row: Change) -> Change:
     chassis = row.new
     if not isinstance(chassis, sb.Chassis) or controller_age(chassis) is not ControllerAge.TOO_OLD:
         return row
-    newer_keys: dict[str, str] = {ChassisConfig.is_pyovn: "true", HostIds.ovn_evpn_local_ip: ""}
+    newer_keys = {str(ChassisConfig.is_pyovn): "true", str(HostIds.ovn_evpn_local_ip): ""}
     return Change(row.table, row.uuid, None, replace(chassis, other_config=chassis.other_config | newer_keys))
 
 
