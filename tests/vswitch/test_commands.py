@@ -192,9 +192,7 @@ def test_static_mac_addresses_survive_aging_and_flush(board: Board) -> None:
 def test_dump_flows_prints_the_vlan_tag_of_a_megaflow(board: Board) -> None:
     frame = udp("10.0.0.1", "10.0.0.2", 1000, 53)
     board.send("p1", frame[:12] + b"\x81\x00\x00\x07" + frame[12:])
-    known = (
-        "recirc_id(0),in_port(1),eth(src=00:00:00:00:00:02,dst=00:00:00:00:00:04),eth_type(0x8100),vlan(vid=7,pcp=0),"
-    )
+    known = "recirc_id(0),in_port(1),eth(src=00:00:00:00:00:02,dst=00:00:00:00:00:04),eth_type(0x8100),vlan(vid=7),"
     assert any(
         line.startswith(f"{known}encap(eth_type(0x0800),ipv4(frag=no)), ") for line in ask(board, "dpctl/dump-flows")
     )

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from itertools import repeat
+from types import SimpleNamespace
 
 from pyovn.openflow.message import BarrierReply, BarrierRequest
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import EVERY, Insert, Named, Update
+from pyovn.runtime.io.worker import run_blocking
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.datapath.inheritance import InheritedFlow
 from pyovn.vswitch.effects import Connect, Transmit
+from pyovn.vswitch.host.old_filters import OldFilters
 from pyovn.vswitch.host.takeover import MAX_RENEWAL_S, MAX_WAIT_S, Takeover
 from pyovn.vswitch.switch import Switch
 from tests.vswitch.board import bridge_operations, make_board, parse_rule, udp
@@ -55,41 +58,83 @@ def test_flow_restore_wait_delays_controllers_and_lacp_and_keeps_the_restored_fl
     assert board.send("p1", FRAME) == [("p1", FRAME)]
 
 
+class Predecessor:
+    """A `Takeover` of flows whose deletion takes this many steps. The worker's jobs wait in `jobs`."""
+
+    def __init__(self, board, flows, steps=1):
+        self.left = steps
+        self.jobs = []
+        self.filters = OldFilters(SimpleNamespace(submit=self.jobs.append))
+        context = SimpleNamespace(switch=board.switch, loop=SimpleNamespace(now=float), old_filters=self.filters)
+        self.takeover = Takeover(context, flows, self._delete)
+
+    def _delete(self):
+        while self.left:
+            self.left -= 1
+            yield
+
+    def is_gone_after_turn(self, now):
+        self.takeover.turn(now)
+        return not self.left
+
+
 def test_datapath_flows_of_the_previous_process_stay_until_flow_restore_wait_is_cleared():
     board = make_board("p1")
     restart_with_wait(board)
-    takeover = Takeover(board.switch.ofproto, 0.0, tuple)
-    takeover.configured()
+    old = Predecessor(board, tuple)
+    old.takeover.configured()
     board.add("actions=drop")
-    assert not takeover.turn(10 * MAX_WAIT_S)
+    assert not old.is_gone_after_turn(10 * MAX_WAIT_S)
     set_wait(board, "false")
-    assert takeover.turn(0.0)
+    assert old.is_gone_after_turn(0.0)
 
 
 def test_first_openflow_flow_ends_the_takeover_wait_even_before_the_ports_are_configured():
     board = make_board("p1")
     board.transact(*bridge_operations("unused", [], fail_mode="secure"))
     board.transact(*bridge_operations("standalone", [], fail_mode=None))
-    takeover = Takeover(board.switch.ofproto, 0.0, tuple)
-    assert not takeover.turn(0.0)
+    old = Predecessor(board, tuple)
+    assert not old.is_gone_after_turn(0.0)
     board.add("actions=drop")
-    assert takeover.is_renewing()
-    takeover.configured()
-    assert takeover.turn(0.0)
+    assert old.takeover.is_renewing()
+    old.takeover.configured()
+    assert old.is_gone_after_turn(0.0)
 
 
 def test_barrier_waits_a_limited_time_for_the_replacement_of_inherited_datapath_flows():
     board = make_board("p1")
     endless = repeat(InheritedFlow(7, (), -100.0, list))
-    takeover = Takeover(board.switch.ofproto, 0.0, lambda: endless)
-    takeover.configured()
+    old = Predecessor(board, lambda: endless)
+    old.takeover.configured()
     channel = board.channel()
     channel.send(parse_rule("actions=drop"))
     channel.send(BarrierRequest())
     board.settle()
-    assert not takeover.turn(0.0) and not takeover.turn(MAX_RENEWAL_S / 2)
+    assert not old.is_gone_after_turn(0.0) and not old.is_gone_after_turn(MAX_RENEWAL_S / 2)
     board.settle()
     assert not channel.take()
-    assert takeover.turn(MAX_RENEWAL_S)
+    assert old.is_gone_after_turn(MAX_RENEWAL_S)
+    board.settle()
+    assert [message for _, message in channel.take()] == [BarrierReply()]
+
+
+def test_barrier_waits_until_inherited_and_then_offloaded_flows_are_deleted():
+    board = make_board("p1")
+    board.steps_per_share(100)
+    old = Predecessor(board, tuple, steps=150)
+    old.filters.with_flows.add("nosuchdevice")
+    assert not old.is_gone_after_turn(0.0) and not old.jobs
+
+    channel = board.channel()
+    channel.send(parse_rule("actions=drop"))
+    channel.send(BarrierRequest())
+    board.settle()
+    assert not old.is_gone_after_turn(0.0) and not old.jobs
+    assert old.is_gone_after_turn(0.0)
+    board.settle()
+    assert not channel.take()
+
+    (job,) = old.jobs
+    run_blocking(job())
     board.settle()
     assert [message for _, message in channel.take()] == [BarrierReply()]

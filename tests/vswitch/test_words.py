@@ -202,6 +202,6 @@ def test_damaged_upcalls_raise_only_ordinary_exceptions(seed):
                 Upcall(bytes(message[: random.choice((len(message), random.randrange(len(message))))])).key, 1
             )
             megaflow = translate(ofproto, ofproto.ingress_ports["p1"].point, found.flow)[0]
-            Encoder(kernel, found.flow, 1).encode(megaflow.actions)
+            Encoder(kernel, found.flow, 1, found.shape.tag_types).encode(megaflow.actions)
             served += kernel_mask(found.shape, megaflow.mask, True) is not None
     assert served > 100

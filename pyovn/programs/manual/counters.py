@@ -61,6 +61,12 @@ COUNTERS = (
     Entry("dpif_flow_put_error, dpif_execute_error", "Megaflows and packets that the kernel refused."),
     Entry("dpif_port_add, dpif_port_del", "Ports of the datapath. Tunnels of one type share a port."),
     Entry("dpif_meter_set, dpif_meter_get, dpif_meter_del", "Operations on meters."),
+    Entry(
+        "upcall_slow_path",
+        "Missed packets for which the kernel got no flow, so that the next such packet misses too. `dpctl/dump-flows` "
+        "gives the reason.",
+        "datapaths: module, eBPF",
+    ),
     Entry("upcall_flow_limit_hit", "Megaflows that found no room."),
     Entry(
         "upcall_flow_limit_scaled, upcall_flow_limit_grew",

@@ -230,6 +230,20 @@ _PARTS = (
     ),
     Heading("OVS-VSWITCHD"),
     Paragraph(
+        "`NORMAL` removes a tag with VLAN id 0 unless the port's `priority-tags` allows it, and always keeps such a "
+        "tag if it is a customer's inner tag. Upstream keeps either only if its priority is not 0."
+    ),
+    Paragraph(
+        "With `vlan-limit=2`, a frame with two tags can get a third, except on eBPF, which drops it. Upstream removes "
+        "the innermost tag."
+    ),
+    Paragraph(
+        "Unlike the kernel module, eBPF counts the outer VLAN tag when it truncates a frame, and forwards frames that "
+        "exceed the MTU by up to 4 bytes. With a Geneve device, it does not set the flag for critical options. It does "
+        "not fragment a reassembled packet again if that gets an MPLS label. If Linux's ip_gre module is loaded, the "
+        "host answers GRE packets with ICMP errors, although the switch forwards them."
+    ),
+    Paragraph(
         "A controller must resume a paused packet within a minute, because the switch keeps the continuation's state."
     ),
     Paragraph(

@@ -181,9 +181,13 @@ _MEGAFLOWS = {
         "Print a feature. Only `tnl_push_pop` of dummy devices can be changed."
     ),
     "dpctl/dump-dps": "List the datapaths.",
-    "dpctl/show [-s] [dp...]": "Print a datapath's hits, misses and ports. `-s` adds the ports' counters.",
-    ("dpctl/dump-flows [-m] [--names] [dp] [filter=...] [type=...]"): (
-        "List the megaflows. `-m` adds their ids and all fields."
+    "dpctl/show [-s] [dp...]": (
+        "Print a datapath's hits, misses and ports, and the kernel module's own counters. `-s` adds the ports' "
+        "counters."
+    ),
+    ("dpctl/dump-flows [-m] [--names] [--kernel] [dp] [filter=...] [type=...]"): (
+        "List the megaflows. `-m` adds their ids and all fields. `slow_path:REASON` marks those that the kernel does "
+        "not have. `--kernel` lists the kernel module's own flows instead."
     ),
     "dpctl/get-flow [dp] ufid": "Print one megaflow.",
     "dpctl/del-flow [dp] flow": "Delete one megaflow. Its next packet is translated again.",

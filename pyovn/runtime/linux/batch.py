@@ -15,7 +15,8 @@ from itertools import accumulate
 from pyovn.runtime.libc import libc
 
 NUMBER = 64
-MAX_FRAME = 65536 + 128
+MAX_FRAME = 65536 + 4096
+"""Room for the longest packet, and for the headers and the flow key that precede it in an upcall."""
 _BESIDE = 64
 _PLACES = [(number * MAX_FRAME, number * _BESIDE) for number in range(NUMBER)]
 

@@ -56,6 +56,18 @@ def open_socket(protocol: int = NETLINK_GENERIC) -> socket.socket:
     return sock
 
 
+def is_bound(pid: int) -> bool:
+    """Whether a generic netlink socket of this network namespace has this port id."""
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, NETLINK_GENERIC) as sock:
+        try:
+            sock.bind((pid, 0))
+        except OSError as error:
+            if error.errno != errno.EADDRINUSE:
+                raise
+            return True
+    return False
+
+
 class Channel:
     """A netlink socket for requests.
 

@@ -167,6 +167,7 @@ def show_datapath(switch: Switch, words: list[str], now: float) -> Iterator[str]
             f"{name}:",
             f"  lookups: hit:{ofproto.hits} missed:{ofproto.misses} lost:{ofproto.lost}",
             f"  flows: {held[name]}",
+            *_kernel_counters(ofproto),
         ]
         lines.append(
             f"  port 0: {name.partition('@')[2]} ({'dummy-internal' if ofproto.underlay is not None else 'internal'})"
@@ -183,16 +184,38 @@ def show_datapath(switch: Switch, words: list[str], now: float) -> Iterator[str]
     yield "".join(f"{line}\n" for line in lines)
 
 
+def _kernel_counters(ofproto: Ofproto) -> list[str]:
+    table = ofproto.datapath.kernel_table
+    if table is None:
+        return []
+    try:
+        counted = table.counters()
+    except OSError as error:
+        return [f"  kernel: could not read its counters ({error.strerror})"]
+    per_packet = counted.mask_lookups / max(counted.hits + counted.misses, 1)
+    # Scripts search the whole output for "missed:" and the like, so the second line must not repeat these words.
+    return [
+        f"  masks: hit:{counted.mask_lookups} total:{counted.masks} hit/pkt:{per_packet:.2f}",
+        f"  kernel: flows={counted.flows} hit={counted.hits} missed={counted.misses} lost={counted.lost}",
+    ]
+
+
 def _counters(ports: Sequence[BridgePort]) -> Iterator[str]:
     def total(name: str) -> int:
         return sum(getattr(port, name) for port in ports)
 
+    def of_device(name: str) -> int | str:
+        return ports[0].device_counters.get(name, "?")
+
     yield (
-        f"    RX packets:{total('rx_packets')} errors:{total('rx_errors')} dropped:{total('rx_dropped')} "
-        "overruns:? frame:?"
+        f"    RX packets:{total('rx_packets')} errors:{total('all_rx_errors')} dropped:{total('all_rx_dropped')} "
+        f"overruns:{of_device('rx_over_err')} frame:{of_device('rx_frame_err')}"
     )
-    yield f"    TX packets:{total('tx_packets')} errors:? dropped:{total('tx_dropped')} aborted:? carrier:?"
-    yield "    collisions:?"
+    yield (
+        f"    TX packets:{total('tx_packets')} errors:{of_device('tx_errors')} dropped:{total('tx_dropped')} "
+        "aborted:? carrier:?"
+    )
+    yield f"    collisions:{of_device('collisions')}"
     yield f"    RX bytes:{total('rx_bytes')}  TX bytes:{total('tx_bytes')}"
 
 

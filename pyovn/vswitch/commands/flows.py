@@ -66,9 +66,15 @@ def dump_bridge_cache(switch: Switch, words: list[str], now: float) -> Iterator[
 
 
 def dump_cache(switch: Switch, words: list[str], now: float) -> Iterator[str]:
-    """`dpctl/dump-flows [-m] [--names | --no-names] [DATAPATH] [filter=MATCH] [type=TYPE,…]`: print the megaflows."""
+    """`dpctl/dump-flows [-m] [--names | --no-names] [DATAPATH] [filter=MATCH] [type=TYPE,…]`: print the megaflows.
+
+    `dpctl/dump-flows --kernel [DATAPATH]` prints the kernel module's own flows.
+    """
     ofproto = switch.ofproto
     name = asked_datapath(switch, [word for word in words if not word.startswith("-") and "=" not in word])
+    if "--kernel" in words:
+        yield from _dump_kernel_table(ofproto, words, now)
+        return
     bridges = {bridge.name for bridge in ofproto.bridges.values() if datapath_of(bridge) == name}
     filters = []
     for key, _, value in (word.partition("=") for word in words if "=" in word):
@@ -87,6 +93,19 @@ def dump_cache(switch: Switch, words: list[str], now: float) -> Iterator[str]:
             heading = ""
         else:
             yield ""
+
+
+def _dump_kernel_table(ofproto: Ofproto, words: Sequence[str], now: float) -> Iterator[str]:
+    table = ofproto.datapath.kernel_table
+    if table is None:
+        raise CommandRefused("--kernel needs the kernel module; dpif/show-provider says why it is not in use")
+    for word in words:
+        if "=" in word or (word.startswith("-") and word not in ("--kernel", "--names")):
+            raise CommandRefused(f"--kernel cannot be combined with {word}")
+    try:
+        yield from table.lines(now)
+    except OSError as error:
+        raise CommandRefused(f"could not read the kernel's flows ({error.strerror})") from None
 
 
 _OWN_TYPES = {"ovs", "non-offloaded", "all"}
@@ -179,7 +198,7 @@ def purge(switch: Switch, words: list[str], now: float) -> Iterator[str]:
 COMMANDS = (
     Command("bridge/dump-flows", "[--offload-stats] bridge", 1, 2, dump_rules),
     Command("dpif/dump-flows", "[-m] [--names | --no-names] bridge", 1, 9, dump_bridge_cache),
-    Command("dpctl/dump-flows", "[-m] [--names] [dp] [filter=...] [type=...]", 0, 9, dump_cache),
+    Command("dpctl/dump-flows", "[-m] [--names] [--kernel] [dp] [filter=...] [type=...]", 0, 9, dump_cache),
     datapath_command("dpctl/get-flow", "[dp] ufid", 1, 4, show_megaflow),
     datapath_command("dpctl/del-flow", "[dp] flow", 1, 3, delete_megaflow),
     datapath_command("dpctl/del-flows", "[dp]", 0, 1, purge),

@@ -137,6 +137,8 @@ def was_examined(applied: AppliedConfig, interface: str, examined: Examined) -> 
         if entry.found._replace(counters=examined.counters) != examined:
             applied.unreported[interface] = None
         entry.found = examined
+        if entry.port is not None:
+            entry.port.device_counters = examined.counters
         if entry.port is not None and entry.port.modes != examined.modes:
             entry.port.modes = examined.modes
             note_links(applied, state)
@@ -213,6 +215,7 @@ def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
         mtu=device.mtu,
         ifindex=device.ifindex,
         created=now,
+        device_counters=entry.found.counters,
         lacp_enabled=False if wanted.has_lacp else None,
         stp_state=State.DISABLED if is_in_tree(state, entry) else None,
     )

@@ -52,8 +52,17 @@ CONFIGURATION: dict[type[Table], attrgetter[Any]] = {
 itself.
 """
 
-_COUNTERS = ("rx_bytes", "rx_dropped", "rx_packets", "tx_bytes", "tx_dropped", "tx_packets", "rx_errors")
-_counters_of = attrgetter(*_COUNTERS)
+_COUNTERS = {
+    "rx_bytes": "rx_bytes",
+    "rx_dropped": "all_rx_dropped",
+    "rx_errors": "all_rx_errors",
+    "rx_packets": "rx_packets",
+    "tx_bytes": "tx_bytes",
+    "tx_dropped": "tx_dropped",
+    "tx_packets": "tx_packets",
+}
+"""The attribute of `BridgePort` for each key of `Interface.statistics`."""
+_counters_of = attrgetter(*_COUNTERS.values())
 
 
 def recount(applied: AppliedConfig, now: float) -> None:
@@ -157,7 +166,7 @@ def _of_interface(applied: AppliedConfig, state: BridgeState, entry: PortState) 
         "status": {**entry.found.status},
         "bfd_status": status(port.monitor),
         "lacp_current": entry.lacp_current,
-        "statistics": {**dict(zip(_COUNTERS, own)), **of_device, "rx_errors": own[-1] + of_device.get("rx_errors", 0)},
+        "statistics": {**of_device, **dict(zip(_COUNTERS, own))},
     }
 
 

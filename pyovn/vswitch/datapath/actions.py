@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
 from typing import NamedTuple, TypeAlias
 
+from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bridge import Bridge
@@ -21,7 +22,7 @@ class SetFields(NamedTuple):
     """Write header fields or `pkt_mark`. Each item is (index in `PacketFields`, mask of the bits to keep, new value of
     the other bits).
 
-    Writing VLAN_TCI adds, changes or removes an 802.1Q tag.
+    Writing VLAN_TCI adds an 802.1Q tag, or changes or removes the outer tag. A changed tag keeps its Ethernet type.
     """
 
     slots: tuple[tuple[int, int, int], ...]
@@ -29,6 +30,10 @@ class SetFields(NamedTuple):
     def apply(self, flow: PacketFields) -> None:
         for at, keep, value in self.slots:
             flow[at] = flow[at] & keep | value
+
+    def removes_tag(self) -> bool:
+        """Whether the action removes a VLAN tag. Merged with one that adds a tag, it would only change the old tag."""
+        return (slot.VLAN_TCI, ~0xFFFF, 0) in self.slots
 
     def followed_by(self, later: SetFields) -> SetFields:
         """Merge this action and a later `SetFields` into one action."""

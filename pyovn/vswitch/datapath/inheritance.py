@@ -89,11 +89,12 @@ def _renew(
 def _can_be_put(megaflow: Megaflow, packet: DpPacket) -> bool:
     """Whether a megaflow can be installed from an inherited flow's key, without a real packet.
 
-    Learning needs a real packet. A masked key can also lack the tunnel fields or conntrack's original tuple, and then
-    the datapath could not match on them.
+    Learning needs a real packet. A masked key can also lack the tunnel fields, conntrack's original tuple or inner MPLS
+    labels, and then the datapath could not match on them.
     """
     lacks_tuple = not packet.flow[slot.CT_NW_PROTO] and any(
         slot.CT_NW_PROTO <= at <= slot.CT_TP_DST for at, _ in megaflow.mask
     )
     lacks_tunnel = packet.tunnel is None and any(is_tunnel(at) for at, _ in megaflow.mask)
-    return not (megaflow.learning or megaflow.is_slow or lacks_tuple or lacks_tunnel)
+    may_lack_labels = any(at == slot.MPLS_LSE1 for at, _ in megaflow.mask)
+    return not (megaflow.learning or megaflow.is_slow or lacks_tuple or lacks_tunnel or may_lack_labels)

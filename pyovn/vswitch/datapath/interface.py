@@ -137,6 +137,26 @@ class Connections(Protocol):
         """
 
 
+class KernelCounters(NamedTuple):
+    """The counters of the kernel module's datapath, since it was created."""
+
+    hits: int
+    misses: int
+    lost: int
+    flows: int
+    mask_lookups: int
+    masks: int
+
+
+class KernelTable(Protocol):
+    """Reads the kernel module's own flow table for operators. Both methods may raise `OSError`."""
+
+    def counters(self) -> KernelCounters: ...
+
+    def lines(self, now: float) -> Iterator[str]:
+        """Each flow in the syntax of `dpctl/dump-flows`, whichever program has installed it."""
+
+
 class Datapath(Protocol):
     """The operations that every provider implements."""
 
@@ -168,6 +188,10 @@ class Datapath(Protocol):
     @property
     def connections(self) -> Connections: ...
 
+    @property
+    def kernel_table(self) -> KernelTable | None:
+        """None unless this is the kernel module."""
+
     def add_port(self, port: BridgePort) -> None:
         """Add an open device, a tunnel or a patch port. Raises `DatapathError` if that fails, or `PortPending`."""
 
@@ -181,7 +205,7 @@ class Datapath(Protocol):
 
         A provider may install a flow for only some of the megaflow's packets, including the miss, so one megaflow can
         be put several times. Before recirculation, that flow matches only the port and tunnel of the miss. If the
-        installation fails, the packets keep missing.
+        installation fails, the packets keep missing, and the provider sets `Megaflow.slow_reason`.
         """
 
     def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:

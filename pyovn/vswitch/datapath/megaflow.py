@@ -96,6 +96,8 @@ class Megaflow:
         """Whether every packet takes the slow path, because an OpenFlow flow requires it or the datapath has refused
         the megaflow.
         """
+        self.slow_reason = ""
+        """Why the datapath has installed no flow for the latest miss: "action", "match", "limit" or "refused"."""
         self.learning: Sequence[Learning] = ()
         self.dependencies: tuple[Dependency, ...] = ()
         self.rules: tuple[Rule, ...] = ()

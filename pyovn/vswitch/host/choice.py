@@ -8,11 +8,18 @@ from collections.abc import Callable
 
 from pyovn.runtime.linux import netdev
 from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.schemas.vswitch import Bridge
 from pyovn.vswitch.datapath.ebpf.kernel import RELEASE
 from pyovn.vswitch.datapath.ebpf.leftovers import UPCALL_TAP_NAMES, Leftovers
 from pyovn.vswitch.datapath.ebpf.provider import EbpfProvider
 from pyovn.vswitch.datapath.module.families import Families
-from pyovn.vswitch.datapath.module.provider import ModuleProvider, delete_datapath, existing_ports
+from pyovn.vswitch.datapath.module.provider import (
+    ModuleProvider,
+    delete_datapath,
+    delete_flows,
+    existing_ports,
+    has_running_switch,
+)
 from pyovn.vswitch.effects import UseDatapath
 from pyovn.vswitch.host.provider import Provider, ProviderContext
 from pyovn.vswitch.host.userspace import UserspaceProvider
@@ -89,7 +96,7 @@ def _module(wanted: UseDatapath, context: ProviderContext, present: Provider | N
     except OSError:
         return wanted.reason or "the kernel has no openvswitch module"
     try:
-        reason = _against(wanted, families)
+        reason = _against(wanted, context, families)
         if not reason:
             return ModuleProvider(families, context)
     except OSError as error:
@@ -98,17 +105,29 @@ def _module(wanted: UseDatapath, context: ProviderContext, present: Provider | N
     return reason
 
 
-def _against(wanted: UseDatapath, families: Families) -> str:
+def _against(wanted: UseDatapath, context: ProviderContext, families: Families) -> str:
+    """The reason not to use the module, if any. Also stops the forwarding that this switch will not take over."""
     ports = existing_ports(families)
     is_ours = not set(ports).isdisjoint(wanted.bridges)
-    if wanted.reason and is_ours:
-        delete_datapath(families)
-    if wanted.reason or is_ours or wanted.provider == "module":
+    is_abandoned = bool(ports) and not is_ours and not has_running_switch(families)
+    if wanted.reason:
+        # A switch with only netdev bridges may run beside the host's main switch, which may just be restarting.
+        if is_ours or (is_abandoned and wanted.provider != "auto" and _has_system_bridge(context)):
+            delete_datapath(families)
         return wanted.reason
-    if ports:
-        return "the module's datapath has the bridges of another switch"
-    # Stay with the eBPF or Python datapath, because the module would recreate the devices of internal ports and lose
-    # their addresses.
-    if any(map(netdev.read_link, (*UPCALL_TAP_NAMES, *wanted.bridges))):
-        return "the host has run without the openvswitch module since it was booted"
+
+    if not is_ours and wanted.provider != "module":
+        if ports and not is_abandoned:
+            return "the module's datapath has the bridges of another switch"
+        # Stay with the eBPF or Python datapath, because the module would recreate the devices of internal ports and
+        # lose their addresses.
+        if any(map(netdev.read_link, (*UPCALL_TAP_NAMES, *wanted.bridges))):
+            return "the host has run without the openvswitch module since it was booted"
+    if is_abandoned:
+        log.info("taking over the module's datapath from a stopped switch that had other bridges")
+        delete_flows(families)
     return ""
+
+
+def _has_system_bridge(context: ProviderContext) -> bool:
+    return any(row.datapath_type != "netdev" for row in context.switch.store.rows(Bridge).values())

@@ -33,8 +33,9 @@ from pyovn.vswitch.effects import (
     ShapeDevice,
 )
 from pyovn.vswitch.host.netdev_status import Survey
+from pyovn.vswitch.host.old_filters import OldFilters
 from pyovn.vswitch.host.provider import Provider
-from pyovn.vswitch.host.shaping import remove_policer, shape
+from pyovn.vswitch.host.shaping import shape
 from pyovn.vswitch.model.port import Kind
 from pyovn.vswitch.model.qos import Qos
 from pyovn.vswitch.switch import Switch
@@ -86,6 +87,7 @@ class PortDevices:
         self._batch: dict[str, Any] = {}
         """The requests of the last queued change, by name, as long as it can take more. They are all of one type."""
         self._batch_change: Callable[[], Job] | None = None
+        self.old_filters = OldFilters(worker)
         self._survey = Survey(switch, worker)
         self._watch = netlink.Watch(netlink.LINKS)
         self._retrying = Chore(worker, self._retry)
@@ -175,7 +177,8 @@ class PortDevices:
             return
         requests = [wanted for wanted in requests if wanted.interface not in self.open]
         failed = set()
-        for wanted, (device, error) in zip(requests, await together(_open(provider, wanted) for wanted in requests)):
+        results = await together(_open(provider, self.old_filters, wanted) for wanted in requests)
+        for wanted, (device, error) in zip(requests, results):
             if device is not None:
                 self._opened(wanted.interface, device, error)
                 continue
@@ -348,12 +351,13 @@ class PortDevices:
             self._tell(name, examined)
 
 
-async def _open(provider: Provider, wanted: OpenDevice) -> tuple[_Device | None, str]:
+async def _open(provider: Provider, old_filters: OldFilters, wanted: OpenDevice) -> tuple[_Device | None, str]:
     """The opened device and the settings that it has refused, or None and the reason."""
     name = wanted.interface
     try:
-        await in_worker(remove_policer, name)
         queued = await provider.open_device(name, wanted.kind)
+        # Only now, because a device that cannot be opened may belong to another switch.
+        await old_filters.examine(name)
         link = await provider.link(name)
         refused = ""
         if link is not None and (missing := _missing(link, wanted)) != SetDevice(name):

@@ -14,6 +14,7 @@ from pyovn.runtime.linux.netdev import LinkState
 from pyovn.vswitch.datapath.interface import Datapath
 from pyovn.vswitch.effects import Effect
 from pyovn.vswitch.host.link_worker import LinkWorker
+from pyovn.vswitch.host.old_filters import OldFilters
 from pyovn.vswitch.host.rx import Intake
 from pyovn.vswitch.model.ofproto import Ofproto, tunnels_from
 from pyovn.vswitch.switch import Switch
@@ -39,6 +40,7 @@ class ProviderContext(NamedTuple):
     worker: Worker
     """Runs the provider's changes and chores. Everything that can wait for the kernel's RTNL lock belongs there."""
     rundir: str
+    old_filters: OldFilters
 
 
 def tunnel_name(ofproto: Ofproto, remote: int) -> str | None:

@@ -6,18 +6,14 @@ class.
 
 from __future__ import annotations
 
-import logging
-import socket
 from collections.abc import Iterator
-from contextlib import closing, suppress
+from contextlib import closing
 from struct import Struct
 from typing import NamedTuple
 
 from pyovn.runtime.linux.netdev import LinkState, NetdevError, read_link, refusal
 from pyovn.runtime.linux.netlink import CREATE, DUMP, ECHO, EXCLUSIVE, Netlink, attribute, attributes
 from pyovn.vswitch.model.qos import MAX_QUEUES, NOOP, TYPES, Qos, Queue
-
-log = logging.getLogger("bridge")
 
 DEFAULT_RATE = 10_000_000_000
 """The rate in bit/s that is assumed for a device with unknown speed."""
@@ -55,13 +51,6 @@ _ROOT = 0xFFFFFFFF
 _HANDLE = 0x10000
 _TOP = 0x1FFFE
 _MTU_MARGIN = 64
-
-_DELETE_FILTER = 45
-_GET_FILTER = 46
-_INGRESS_HANDLE = 0xFFFF0000
-_ALL_PROTOCOLS = socket.htons(3)
-_POLICERS = {(b"matchall\0", 1 << 16 | _ALL_PROTOCOLS): 2, (b"basic\0", 49 << 16 | _ALL_PROTOCOLS): 3}
-"""Open vSwitch's policing filters by kind, priority and protocol, each with the attribute that has its actions."""
 
 
 class Class(NamedTuple):
@@ -122,27 +111,6 @@ def _shape(kernel: Netlink, link: LinkState, qos: Qos | None, mtu: int) -> None:
         kernel.request(_DELETE_CLASS, _HEADER.pack(0, link.ifindex, handle, 0, 0))
     for handle, each in wanted.items():
         _set_class(kernel, link.ifindex, handle, _TOP, each)
-
-
-def remove_policer(name: str) -> None:
-    """Remove the tc filter by which Open vSwitch applies `ingress_policing_rate`, since pyovn uses meters instead.
-
-    Other filters stay.
-    """
-    if (link := read_link(name)) is None:
-        return
-    with suppress(OSError), closing(Netlink()) as kernel:
-        replies = kernel.request(_GET_FILTER, _HEADER.pack(0, link.ifindex, 0, _INGRESS_HANDLE, 0), DUMP)
-        for info in {_HEADER.unpack_from(reply.body)[4] for reply in replies if _is_policer(reply.body)}:
-            kernel.request(_DELETE_FILTER, _HEADER.pack(0, link.ifindex, 0, _INGRESS_HANDLE, info))
-            log.info("%s: removed the policing filter of Open vSwitch", name)
-
-
-def _is_policer(message: bytes) -> bool:
-    attrs = dict(attributes(message[_HEADER.size :]))
-    actions_attr = _POLICERS.get((attrs.get(_KIND, b""), _HEADER.unpack_from(message)[4]), -1)
-    actions = dict(attributes(attrs.get(_OPTIONS, b""))).get(actions_attr, b"")
-    return {dict(attributes(action)).get(_KIND) for _, action in attributes(actions)} == {b"police\0"}
 
 
 def class_of(queue: Queue, link_rate: int, mtu: int) -> Class:

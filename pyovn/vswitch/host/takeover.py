@@ -3,8 +3,8 @@
 Inherited flows keep forwarding packets while the bridges wait for their controllers. But they are not revalidated, so
 they must be deleted as soon as the OpenFlow tables are filled again. `flow-restore-wait` signals that moment. Without
 it, the wait ends when the first bridge gets a flow in table 0, since some bridges may never get any. Standalone bridges
-do not count. Then replacement megaflows are translated (`vswitch/datapath/inheritance.py`) for a limited time, during
-which barriers wait.
+do not count. Then replacement megaflows are translated (`vswitch/datapath/inheritance.py`) for a limited time. At
+last the inherited flows are deleted, with those that Open vSwitch has offloaded to tc. Barriers wait for both steps.
 """
 
 from __future__ import annotations
@@ -12,9 +12,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from pyovn.core.budget import Steps
+from pyovn.core.failure import LeftOut
 from pyovn.vswitch.datapath.inheritance import InheritedFlow, inherit
+from pyovn.vswitch.host.provider import ProviderContext
 from pyovn.vswitch.model.bridge import has_rules
-from pyovn.vswitch.model.ofproto import Ofproto
 
 MAX_WAIT_S = 15.0
 MAX_RENEWAL_S = 2.0
@@ -24,15 +25,20 @@ MAX_RENEWAL_S = 2.0
 class Takeover:
     """Tracks a new process's wait for OpenFlow flows, and the replacement of the inherited flows afterwards."""
 
-    def __init__(self, ofproto: Ofproto, now: float, flows: Callable[[], Iterable[InheritedFlow]] | None) -> None:
-        """`flows` reads the inherited flows; None if there are none."""
-        self._ofproto = ofproto
-        self._until = now + MAX_WAIT_S
-        self._flows = flows
-        self._now = now
-        self._steps: Steps | None = None
-        self._renews_until = now
-        ofproto.is_taking_over = self.is_renewing
+    def __init__(
+        self,
+        context: ProviderContext,
+        flows: Callable[[], Iterable[InheritedFlow]] | None,
+        delete: Callable[[], Steps],
+    ) -> None:
+        """`flows` reads the inherited flows, and is None if there are none. `delete` puts them out of use."""
+        self._ofproto = context.switch.ofproto
+        self._old_filters = context.old_filters
+        self._now = context.loop.now()
+        self._until = self._now + MAX_WAIT_S
+        self._steps = None if flows is None else self._replace(flows, delete)
+        self._has_begun = False
+        self._ofproto.is_taking_over = self._delays_barriers
         self._is_configured = False
 
     def configured(self) -> None:
@@ -43,29 +49,37 @@ class Takeover:
         """Whether the wait for OpenFlow flows is over, but the previous process's datapath flows have not been deleted
         yet.
         """
-        return self._flows is not None and (self._steps is not None or self._has_waited(self._now))
+        return self._steps is not None and self._has_waited()
 
-    def turn(self, now: float) -> bool:
-        """Translate some replacement megaflows if the wait is over.
+    def _delays_barriers(self) -> bool:
+        return self.is_renewing() or (bool(self._old_filters.with_flows) and self._has_waited())
 
-        Returns True once, when the inherited flows must be deleted.
-        """
+    def turn(self, now: float) -> None:
+        """Replace some inherited flows, if the wait is over."""
         self._now = now
-        if self._flows is None or not self.is_renewing():
-            return False
-        if self._steps is None:
-            self._steps = inherit(self._ofproto, self._flows(), now)
-            self._renews_until = now + MAX_RENEWAL_S
-        if now < self._renews_until and not self._ofproto.budget.run(self._steps):
-            return False
-        self.close()
-        return True
+        if not self._delays_barriers():
+            return
+        self._has_begun = True
+        if self._steps is None or self._ofproto.budget.run(self._steps):
+            self._steps = None
+            self._old_filters.remove_flows()
+
+    def _replace(self, flows: Callable[[], Iterable[InheritedFlow]], delete: Callable[[], Steps]) -> Steps:
+        until = self._now + MAX_RENEWAL_S
+        with LeftOut(lambda: "the replacement of the previous process's datapath flows"):
+            for step in inherit(self._ofproto, flows(), self._now):
+                yield step
+                if self._now >= until:
+                    break
+        yield from delete()
 
     def close(self) -> None:
-        """End the takeover, so that OpenFlow barriers are no longer delayed."""
-        self._flows = self._steps = None
+        """End the takeover."""
+        self._steps = None
 
-    def _has_waited(self, now: float) -> bool:
+    def _has_waited(self) -> bool:
+        if self._has_begun:
+            return True
         if self._ofproto.has_awaited_flows:
             return not self._ofproto.awaits_flows
         filled = [
@@ -73,4 +87,4 @@ class Takeover:
             for bridge in self._ofproto.bridges.values()
             if not bridge.has_default_flow
         ]
-        return now >= self._until or any(filled) or (self._is_configured and not filled)
+        return self._now >= self._until or any(filled) or (self._is_configured and not filled)

@@ -76,6 +76,7 @@ class SwitchTask:
             self._links,
             self.worker,
             process.paths.rundir,
+            self._devices.old_filters,
         )
         self._provider: Provider | None = None
         self._chosen = UseDatapath("")

@@ -61,6 +61,7 @@ class UserspaceProvider:
         self._retry_at = NEVER
         self._check_at = 0.0
         self._splitting = Chore(context.worker, self._add_urgent_sockets)
+        self._old_filters = context.old_filters
         self._leftovers = leftovers
         leftovers.remove_tunnel_devices()
         tracker = self.datapath.conntrack
@@ -143,6 +144,7 @@ class UserspaceProvider:
         await in_worker(self._leftovers.remove)
 
     def turn(self, now: float) -> None:
+        self._old_filters.remove_flows()
         if now >= self._retry_at:
             self._retry_at = NEVER
             for number in list(self._taken):

@@ -180,6 +180,10 @@ class BridgePort:
     tx_packets: int = 0
     tx_bytes: int = 0
     tx_dropped: int = 0
+    rx_dropped_by_device: int = 0
+    """The frames that the device has dropped before the kernel module saw them."""
+    device_counters: Mapping[str, int] = field(default_factory=dict)
+    """The device's own error counters when it was last polled, by their names in `Interface.statistics`."""
     policers: tuple[MeterState, ...] = ()
     """The meters that implement ingress policing."""
     marks: Mapping[int, int] = field(default_factory=dict)
@@ -195,6 +199,16 @@ class BridgePort:
     """Whether LACP lets the port carry traffic; None without LACP."""
     stp_state: State | None = None
     """The port's spanning tree state; None if it is in no spanning tree."""
+
+    @property
+    def all_rx_dropped(self) -> int:
+        """The received frames that the switch or the device has dropped."""
+        return self.rx_dropped + self.rx_dropped_by_device
+
+    @property
+    def all_rx_errors(self) -> int:
+        """The receive errors of the switch and of the device."""
+        return self.rx_errors + self.device_counters.get("rx_errors", 0)
 
     @property
     def send_only(self) -> bool:

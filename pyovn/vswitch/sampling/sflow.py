@@ -205,7 +205,7 @@ def _counters(port: BridgePort, datapath_id: int) -> bytes:
     status = port.admin_up | port.up << 1
     interface = _words(port.ifindex, _ETHERNET_CSMACD) + pack(">Q", speed) + _words(direction, status)
     interface += pack(">Q", port.rx_bytes) + _words(
-        port.rx_packets, _UNKNOWN, _UNKNOWN, port.rx_dropped, port.rx_errors, _UNKNOWN
+        port.rx_packets, _UNKNOWN, _UNKNOWN, port.all_rx_dropped, port.all_rx_errors, _UNKNOWN
     )
     interface += pack(">Q", port.tx_bytes) + _words(port.tx_packets, _UNKNOWN, _UNKNOWN, port.tx_dropped, _UNKNOWN, 0)
     openflow = pack(">Q", datapath_id) + _words(of.to_wide(port.number))

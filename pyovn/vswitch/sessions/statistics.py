@@ -120,15 +120,15 @@ def _counters(call: Call, port: BridgePort) -> of.PortStats:
         port.tx_packets,
         port.rx_bytes,
         port.tx_bytes,
-        port.rx_dropped or none,
+        port.all_rx_dropped or none,
         port.tx_dropped or none,
-        port.rx_errors or none,
-        none,
+        port.all_rx_errors or none,
+        port.device_counters.get("tx_errors", none),
         *lasted(call.now - port.created),
-        none,
-        none,
-        none,
-        none,
+        port.device_counters.get("rx_frame_err", none),
+        port.device_counters.get("rx_over_err", none),
+        port.device_counters.get("rx_crc_err", none),
+        port.device_counters.get("collisions", none),
     )
 
 

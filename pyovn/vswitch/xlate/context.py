@@ -387,7 +387,8 @@ def _add_and_undo(xlate: Xlate, actions: list[DpAction]) -> None:
         for at, keep, _ in action.slots:
             consult(xlate, at, ~keep)
             xlate.flow.pending[at] = xlate.flow.pending.get(at, 0) | ~keep
-    if xlate.actions and isinstance(last := xlate.actions[-1], SetFields) and isinstance(actions[0], SetFields):
+    last = xlate.actions[-1] if xlate.actions else None
+    if isinstance(last, SetFields) and isinstance(actions[0], SetFields) and not last.removes_tag():
         actions[0] = last.followed_by(actions[0])
         xlate.actions.pop()
     xlate.actions += actions

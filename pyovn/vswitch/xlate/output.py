@@ -268,7 +268,9 @@ def _options(xlate: Xlate) -> tuple[tuple[int, int, bytes], ...]:
 def _normal(xlate: Xlate) -> None:
     """Forward like an ordinary learning switch."""
     in_port = xlate.bridge.ports.get(xlate.flow[slot.IN_PORT])
-    peek(xlate, slot.VLAN_TCI)
+    if not xlate.flow[slot.VLAN_TCI]:
+        # This narrows nothing, but traces then print an untagged packet's megaflow as Open vSwitch does.
+        peek(xlate, slot.VLAN_TCI)
     targets, vlan = normal.forward(xlate)
     for port in targets:
         _leave_tagged(xlate, port, vlan, in_port.vlan if in_port else VlanConfig())

@@ -55,6 +55,9 @@ def push_vlan(xlate: Xlate, eth_type: int = ETH_VLAN) -> bool:
     """Push an all-zero VLAN tag. Returns False if the packet must be recirculated to be parsed again."""
     count = count_tags(xlate)
     if not count and eth_type == ETH_VLAN:
+        if slot.VLAN_TCI in xlate.flow.pending:
+            # Remove the old tag first. Changing it would keep its Ethernet type.
+            commit(xlate)
         store(xlate, slot.VLAN_TCI, slot.VLAN_PRESENT, 0xFFFF)
         return True
     peek(xlate, slot.VLAN_TCI)

@@ -32,6 +32,7 @@ _WRITABLE = {
     ETH_IPV4: _IP_SLOTS | {slot.NW_SRC, slot.NW_DST},
     ETH_IPV6: _IP_SLOTS | {slot.IPV6_SRC, slot.IPV6_DST, slot.IPV6_LABEL},
 }
+_TAG_TYPE = keys.field("headers.outer_tag.tpid")
 _NAT_KINDS = {"": nat.AS_COMMITTED, "src": nat.SNAT, "dst": nat.DNAT}
 _Masked: TypeAlias = tuple[int, int] | None
 _Subject: TypeAlias = dp.Output | dp.TunnelOutput | MeterState
@@ -152,6 +153,8 @@ def _set(slots: tuple[tuple[int, int, int], ...], eth_type: int) -> Steps:
         ones = fields[at].ones
         written |= (~keep & ones) << shift
         values = values & ~((~keep & ones) << shift) | value << shift
+    if dp.SetFields(slots).removes_tag():
+        written |= _TAG_TYPE.bits
     words = enumerate(zip(keys.words_of(written | values), keys.words_of(values)))
     changes = [_CHANGE.pack(word, ~bits, value) for word, (bits, value) in words if bits]
     rest: Steps = ()

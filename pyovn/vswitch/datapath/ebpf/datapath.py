@@ -42,7 +42,7 @@ from pyovn.vswitch.datapath.ebpf.slots import REST_S, FullError
 from pyovn.vswitch.datapath.ebpf.tunnels import Tunnels
 from pyovn.vswitch.datapath.ebpf.upcalls import Upcall
 from pyovn.vswitch.datapath.inheritance import InheritedFlow
-from pyovn.vswitch.datapath.interface import DpPacket, Usage
+from pyovn.vswitch.datapath.interface import DpPacket, KernelTable, Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.model.classifier import drain
 from pyovn.vswitch.model.meters import MeterState
@@ -100,6 +100,7 @@ class EbpfDatapath:
     follows_tracker = True
     chooses_buckets = True
     keeps_idle_megaflows = True
+    kernel_table: KernelTable | None = None
     first_id = 0
     """The flows of a previous process are distinguished by their generation, not by their recirculation ids."""
 
@@ -225,10 +226,12 @@ class EbpfDatapath:
         try:
             handle.first_action = self._install(installed, key, mask).first
             handle.actions = megaflow.metered_actions()
+            megaflow.slow_reason = ""
         except FullError:
             self._note_full_table()
+            megaflow.slow_reason = "limit"
         except UnsupportedError:
-            pass
+            megaflow.slow_reason = "action"
 
     def _install(self, installed: _Installed, key: bytes, megaflow_mask: int) -> Actions:
         """Add a kernel flow with the widest mask that fits, and return its actions.

@@ -9,6 +9,7 @@ from collections import deque
 from collections.abc import Iterator
 from functools import partial
 
+from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.core.failure import log_skipped
 from pyovn.runtime.io.worker import Chore, in_worker
@@ -103,7 +104,7 @@ class EbpfProvider:
         self._long_work: deque[Iterator[object]] = deque()
         """Each call of `turn` advances the first of these by one share of time."""
         inherited_flows = self.datapath.inherited_flows if self.datapath.inherited else None
-        self._takeover = Takeover(self._switch.ofproto, self._loop.now(), inherited_flows)
+        self._takeover = Takeover(context, inherited_flows, self._delete_inherited)
 
         self._intake.watch(kernel.upcall_tap.fileno(), self._read_upcalls)
         self._links = context.links
@@ -240,8 +241,7 @@ class EbpfProvider:
         self.datapath.max_sizes = self._max_sizes()
         self._write_settings()
         self._tunnels.ports.turn()
-        if self._takeover.turn(now):
-            self._long_work.append(self.datapath.delete_inherited())
+        self._takeover.turn(now)
 
         if now >= self._turn_at:
             self._turn_at = now + TURN_S
@@ -255,6 +255,11 @@ class EbpfProvider:
             is_finished = self._switch.ofproto.budget.run(self._long_work[0])
             if is_finished:
                 self._long_work.popleft()
+
+    def _delete_inherited(self) -> Steps:
+        """The program stops using the flows at once, so no barrier needs to wait for their deletion."""
+        self._long_work.append(self.datapath.delete_inherited())
+        yield
 
     def _write_settings(self) -> None:
         """Copy the settings of the switch and its connection tracker to the kernel."""

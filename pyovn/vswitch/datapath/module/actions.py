@@ -9,7 +9,8 @@ from typing import TypeAlias, final
 
 from pyovn.core.caches import clearable_cache
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_VLAN, SCTP, TCP, UDP, PacketFields
+from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ETH_RARP, ETH_VLAN, SCTP, TAGS, TCP, UDP, PacketFields
+from pyovn.packet.packet import MPLS_TYPES
 from pyovn.runtime.linux.netlink import attribute
 from pyovn.vswitch.datapath import actions as dp
 from pyovn.vswitch.datapath.module import uapi
@@ -20,7 +21,7 @@ from pyovn.vswitch.host.shaping import priority_of
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import BridgePort, Kind, TunnelConfig
 from pyovn.vswitch.tunnel.encap import encode_geneve, outer_of
-from pyovn.vswitch.xlate.tags import reshaped
+from pyovn.vswitch.xlate.tags import VLAN_TYPES, reshaped
 
 _NETWORK = {ETH_IPV4: Key.IPV4, ETH_IPV6: Key.IPV6}
 _TRANSPORT = {TCP: Key.TCP, UDP: Key.UDP, SCTP: Key.SCTP}
@@ -32,6 +33,12 @@ _COMMIT, _FORCE_COMMIT = (
 )
 _CT_CLEAR = attribute(Action.CT_CLEAR, b"")
 _POP_VLAN = attribute(Action.POP_VLAN, b"")
+_PUSH_VLAN = attribute(Action.PUSH_VLAN, bytes(4))[:4]
+_BEFORE_PAYLOAD = frozenset((slot.PKT_MARK, slot.ETH_SRC, slot.ETH_DST, slot.VLAN_TCI))
+_ETH_BRIDGED = 0x6558
+_STRIP_MPLS = attribute(Action.POP_ETH, b"") + attribute(Action.POP_MPLS, _ETH_BRIDGED.to_bytes(2))
+_BEHIND_MPLS = (ETH_IPV4, ETH_IPV6, ETH_ARP, ETH_RARP, *MPLS_TYPES)
+"""The Ethernet types onto which the kernel pushes an MPLS label."""
 _CT_ZONE = struct.Struct("=HHH2x")
 MAX_LENGTH = 0xFFF0
 
@@ -60,9 +67,11 @@ class Kernel:
 class Encoder:
     """Encodes the actions for one packet, and tracks their changes to its fields. Raises `Unsupported`."""
 
-    def __init__(self, kernel: Kernel, flow: PacketFields, pid: int) -> None:
+    def __init__(self, kernel: Kernel, flow: PacketFields, pid: int, tag_types: tuple[int, ...] = ()) -> None:
         self.kernel = kernel
         self.flow = flow[: slot.REG0]
+        self.tag_types = tag_types
+        """The Ethernet types of the packet's VLAN tags, outermost first."""
         self.pid = pid
         """The netlink port id of the socket for upcalls."""
         self.needs: dict[int, int] = {}
@@ -70,6 +79,8 @@ class Encoder:
         `PacketFields`.
         """
         self.priority = 0
+        self._has_stacked_tags = False
+        """Whether a tag was pushed onto another. The kernel may then look for the IP header in the wrong place."""
 
     def encode(self, actions: Sequence[dp.DpAction]) -> bytes:
         """The attributes of a list of actions."""
@@ -78,13 +89,15 @@ class Encoder:
             if type(action) is dp.Ct:
                 parts.append(self._ct(action))
             elif type(action) is dp.SetFields:
-                parts.append(self._set(action))
+                self._set(action, parts)
             elif type(action) is dp.Output or type(action) is dp.TunnelOutput:
                 parts.append(self._output(action))
             elif type(action) is dp.CtClear:
                 parts.append(_CT_CLEAR)
             elif type(action) is dp.Clone:
                 parts.append(self._clone(action))
+            elif type(action) is dp.Reshape:
+                self._reshape(action, parts)
             else:
                 parts += self._other(action)
         encoded = b"".join(parts)
@@ -95,7 +108,9 @@ class Encoder:
     def _clone(self, action: dp.Clone) -> bytes:
         flow = self.flow.copy()
         priority = self.priority
+        tag_types = self.tag_types
         inner = self.encode(action.actions)
+        self.tag_types = tag_types
         self.flow = flow
         self.priority = priority
         return attribute(Action.CLONE, inner)
@@ -117,8 +132,6 @@ class Encoder:
                 )
             case dp.Meter(meter):
                 yield u32(Action.METER, self.kernel.meter_id(meter))
-            case dp.Reshape():
-                yield self._reshape(action)
             case dp.Controller(meter=MeterState() as meter):
                 yield attribute(
                     Action.CLONE, u32(Action.METER, self.kernel.meter_id(meter)) + _userspace(self.pid, action.userdata)
@@ -131,38 +144,87 @@ class Encoder:
             case dp.Controller() | dp.SlowPath() | dp.Snoop():
                 yield _userspace(self.kernel.bfd_pid if isinstance(action, dp.SlowPath) else self.pid, action.userdata)
 
-    def _set(self, action: dp.SetFields) -> bytes:
+    def _set(self, action: dp.SetFields, parts: list[bytes]) -> None:
+        """Append the changes of fields to the encoded actions in `parts`."""
         flow = self.flow
         tag = self.flow[slot.VLAN_TCI]
         encoded, sets_ports, others = _set_masked(action.slots, flow[slot.ETH_TYPE], flow[slot.NW_PROTO])
         for at, keep, value in others:
             if at != slot.VLAN_TCI and flow[at] & ~keep != value:
                 raise Unsupported
+        if len(self.tag_types) > 1 and self._is_hidden_by_tags(action):
+            self._without_tags(encoded, parts)
+        elif encoded:
+            parts.append(encoded)
         for at, keep, value in action.slots:
             flow[at] = flow[at] & keep | value
         if sets_ports:
             self.needs[slot.NW_PROTO] = -1
-        if tag == flow[slot.VLAN_TCI]:
-            return encoded
-        if flow[slot.VLAN_TCI1]:
+        if tag != flow[slot.VLAN_TCI]:
+            self._change_tag(tag, flow[slot.VLAN_TCI], parts)
+
+    def _is_hidden_by_tags(self, action: dp.SetFields) -> bool:
+        """Whether the kernel would fail to change these fields behind two VLAN tags."""
+        written = {at for at, _, _ in action.slots}
+        return slot.MPLS_LSE in written or (self._has_stacked_tags and not written <= _BEFORE_PAYLOAD)
+
+    def _change_tag(self, old: int, new: int, parts: list[bytes]) -> None:
+        """Add, remove or change the outer VLAN tag. The kernel can change a tag only by replacing it."""
+        tag_type = self._pop_tag(parts) if old else ETH_VLAN
+        if new:
+            self._push_tag(tag_type, new, parts)
+        if old and new:
+            # The new tag repeats the unchanged bits of the old one.
+            self.needs[slot.VLAN_TCI] = -1
+
+    def _push_tag(self, tag_type: int, tag: int, parts: list[bytes]) -> None:
+        self._has_stacked_tags |= bool(self.tag_types)
+        self.tag_types = (tag_type, *self.tag_types)
+        parts.append(_PUSH_VLAN + struct.pack(">HH", tag_type, tag | slot.VLAN_PRESENT))
+
+    def _pop_tag(self, parts: list[bytes]) -> int:
+        """Remove the outer tag, or take back the action that has just pushed it. Returns its Ethernet type."""
+        if parts and parts[-1].startswith(_PUSH_VLAN):
+            parts.pop()
+        else:
+            parts.append(_POP_VLAN)
+        tag_type = self.tag_types[0]
+        self.tag_types = self.tag_types[1:]
+        return tag_type
+
+    def _without_tags(self, encoded: bytes, parts: list[bytes]) -> None:
+        """Append actions that need an untagged frame, and remove the VLAN tags for their duration."""
+        tags = [self.flow[at] for at in TAGS if self.flow[at]]
+        if len(tags) != len(self.tag_types):
             raise Unsupported
-        pushed = (
-            attribute(Action.PUSH_VLAN, struct.pack(">HH", ETH_VLAN, flow[slot.VLAN_TCI]))
-            if flow[slot.VLAN_TCI]
-            else b""
-        )
-        return encoded + (_POP_VLAN if tag else b"") + pushed
+        for at in TAGS:
+            self.needs[at] = -1
+        removed = [(self._pop_tag(parts), tag) for tag in tags]
+        parts.append(encoded)
+        for tag_type, tag in reversed(removed):
+            self._push_tag(tag_type, tag, parts)
 
-    def _reshape(self, action: dp.Reshape) -> bytes:
-        """Encode a VLAN pop.
-
-        Any other push or pop of a VLAN tag or MPLS label raises `Unsupported`, so that ovs-vswitchd executes it.
-        """
+    def _reshape(self, action: dp.Reshape, parts: list[bytes]) -> None:
+        """Append the push or pop of a VLAN tag or an MPLS label. The kernel refuses the latter for a tagged frame."""
+        old_type = self.flow[slot.ETH_TYPE]
         for at, value in reshaped(self.flow, action).items():
             self.flow[at] = value
-        if action.shape is dp.Shape.POP_VLAN:
-            return _POP_VLAN
-        raise Unsupported
+        label = struct.pack(">IH2x", self.flow[slot.MPLS_LSE], action.eth_type)
+
+        if action.shape is dp.Shape.PUSH_VLAN:
+            self._push_tag(action.eth_type, 0, parts)
+        elif action.shape is dp.Shape.POP_VLAN:
+            self._pop_tag(parts)
+        elif action.shape is dp.Shape.PUSH_MPLS and old_type in _BEHIND_MPLS:
+            self._without_tags(attribute(Action.PUSH_MPLS, label), parts)
+        elif action.shape is dp.Shape.POP_MPLS:
+            self._without_tags(attribute(Action.POP_MPLS, action.eth_type.to_bytes(2)), parts)
+        elif action.shape is dp.Shape.ADD_MPLS and not self.tag_types:
+            parts.append(attribute(Action.ADD_MPLS, label) + attribute(Action.PUSH_ETH, bytes(12)))
+        elif action.shape is dp.Shape.STRIP_MPLS and not self.tag_types:
+            parts.append(_STRIP_MPLS)
+        else:
+            raise Unsupported
 
     def _output(self, action: dp.Output | dp.TunnelOutput) -> bytes:
         encoded = b""
@@ -198,6 +260,15 @@ class Encoder:
         return joined(
             [(Action.CT, b"".join(pieces))], b"" if action.then is None else u32(Action.RECIRC, action.then.recirc_id)
         )
+
+
+def tag_types_of(frame: bytes) -> tuple[int, ...]:
+    """The Ethernet types of the VLAN tags that the kernel parses in a frame, outermost first."""
+    outer = int.from_bytes(frame[12:14])
+    if outer not in VLAN_TYPES:
+        return ()
+    inner = int.from_bytes(frame[16:18])
+    return (outer, inner) if inner in VLAN_TYPES else (outer,)
 
 
 @clearable_cache(4096)
@@ -247,6 +318,9 @@ def _set_masked(slots: _Slots, eth_type: int, protocol: int) -> tuple[bytes, boo
             values = {at: value for at, (_, value) in fields.items()}
             masks = {at: ~keep for at, (keep, _) in fields.items()}
             encoded += attribute(Action.SET_MASKED, attribute(kind, layout.pack(values) + layout.pack(masks)))
+    if eth_type in MPLS_TYPES and slot.MPLS_LSE in left:
+        keep, value = left.pop(slot.MPLS_LSE)
+        encoded += attribute(Action.SET_MASKED, attribute(Key.MPLS, struct.pack(">II", value, ~keep & 0xFFFFFFFF)))
     return encoded, sets_ports, tuple((at, *change) for at, change in left.items())
 
 

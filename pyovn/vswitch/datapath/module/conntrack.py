@@ -177,6 +177,8 @@ class KernelConnections:
         self._netfilter = Channel(_NETLINK_NETFILTER)
         self._policies: dict[tuple[int, int, int], bytes] = {}
         """The names of timeout policies by zone, family and protocol."""
+        self._written: dict[bytes, bytes] = {}
+        """The encoded timeouts of each of these policies, by its name."""
 
     def _entries(self, wanted: CtFlush) -> Iterator[list[dict[int, bytes]]]:
         """Yield conntrack entries in batches: all that match `wanted`, and possibly others of the same zone.
@@ -248,7 +250,9 @@ class KernelConnections:
             seconds = {"udp_single": policy.get("udp_first"), **policy}
             for family, protocol in _KINDS:
                 self._set_timeouts((zone, family, protocol), [seconds.get(key) for key in _TIMEOUT_KEYS[protocol]])
-        unused = (old[kind] for kind in old.keys() - self._policies.keys())
+        unused = [old[kind] for kind in old.keys() - self._policies.keys()]
+        for name in unused:
+            del self._written[name]
         self._netfilter.send(
             [(_TIMEOUT_DELETE, 0, _head(0) + attribute(_TIMEOUT_NAME, name + b"\0")) for name in unused]
         )
@@ -260,12 +264,16 @@ class KernelConnections:
         if not data:
             return
         name = b"pyovn_%d_%d_%d" % kind
+        if self._written.get(name) == data:
+            self._policies[kind] = name
+            return
         zone, family, protocol = kind
         body = attribute(_TIMEOUT_NAME, name + b"\0") + attribute(_TIMEOUT_L3PROTO, b"\0" + _head(family)[:1])
         body += attribute(_TIMEOUT_L4PROTO, bytes((protocol,))) + attribute(_TIMEOUT_DATA | _NESTED, data)
         try:
             self._netfilter.request(_TIMEOUT_NEW, CREATE | REPLACE, _head(0) + body)
             self._policies[kind] = name
+            self._written[name] = data
         except OSError as error:
             log.warning("the kernel refuses the timeout policy of conntrack zone %d (%s)", zone, error.strerror)
 

@@ -7,10 +7,12 @@ from __future__ import annotations
 import errno
 import logging
 import struct
+import time
 from collections.abc import Iterable, Iterator, Sequence
 from hashlib import blake2b
 from typing import final
 
+from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.runtime.linux.genetlink import Request
 from pyovn.runtime.linux.netlink import CREATE, ECHO, attribute, attributes
@@ -20,7 +22,8 @@ from pyovn.vswitch.datapath.module import uapi
 from pyovn.vswitch.datapath.module.encoding import joined, u32
 from pyovn.vswitch.datapath.module.families import Families, number_in, parsed
 from pyovn.vswitch.datapath.module.key_shapes import KernelMask
-from pyovn.vswitch.datapath.module.uapi import Action, Cmd, FlowAttr
+from pyovn.vswitch.datapath.module.uapi import Action, Cmd, FlowAttr, Key
+from pyovn.vswitch.model.port import BridgePort
 
 log = logging.getLogger("dpif_netlink")
 
@@ -32,6 +35,9 @@ _STATS = struct.Struct("=QQ")
 _USED = struct.Struct("=Q")
 _UFID_HEADER = attribute(FlowAttr.UFID, bytes(16))[:4]
 _ONLY_STATS = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_ALL)
+_WITHOUT_MASKS = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_MASK)
+_DELETED_AT_ONCE = 64
+LOG_INTERVAL_S = 60.0
 REFUSED = counter("datapath_flow_refused", "dpif_flow_put_error")
 _TEMPORARY = (errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN, errno.EINTR)
 """After these errors, the same request can succeed later."""
@@ -48,6 +54,8 @@ class KernelFlow:
         self, megaflow: Megaflow, key: bytes, port: str, mask: KernelMask, *, is_successor: bool = False
     ) -> None:
         self.megaflow = megaflow
+        self.origin = megaflow.origin
+        """The port whose share of the flow limit this flow counts against."""
         self.key = key
         self.port = port
         """With `key`, the packet whose miss created the flow."""
@@ -64,28 +72,40 @@ class FlowTable:
     def __init__(self, families: Families) -> None:
         self._families = families
         self.flows: dict[bytes, KernelFlow] = {}
+        self.by_port: dict[BridgePort | None, int] = {}
+        """The number of flows for each `KernelFlow.origin`."""
         self.waiting: list[Request] = []
         """The flow and packet requests that the next `flush` sends."""
         self._puts: dict[int, bytes] = {}
         """The UFID of each flow request in `waiting`, keyed by its position."""
-        self._logged: set[int | None] = set()
-        self.inherited: dict[bytes, None] = {}
-        """The flows of a previous process, each as its encoded UFID or key attribute."""
+        self._quiet_until = 0.0
+        self.inherited: dict[bytes, int] = {}
+        """The recirculation id of each flow of a previous process, keyed by its encoded UFID or key attribute."""
         self.inherited_meters: set[int] = set()
         self.inherited_ports: set[int] = set()
         self._undeleted: list[bytes] = []
         """The attributes that identify each flow that the kernel has failed to delete."""
-        generations = {0}
-        for attrs in families.dump(families.flow):
-            ufid = attrs.get(FlowAttr.UFID)
-            self.inherited[_name(attrs)] = None
-            self.inherited_meters.update(_arguments(attrs.get(FlowAttr.ACTIONS, b""), Action.METER))
-            self.inherited_ports.update(_arguments(attrs.get(FlowAttr.ACTIONS, b""), Action.OUTPUT))
-            self.inherited_ports.update(
-                number_in(data) for kind, data in attributes(attrs[FlowAttr.KEY]) if kind == uapi.Key.IN_PORT
-            )
-            generations.add(ufid[len(_MAGIC)] if ufid is not None and ufid.startswith(_MAGIC) else 0)
-        self.generation = min(set(range(256)) - generations, default=1)
+        self.generation = min(set(range(1, 256)) - self._read_inherited(), default=1)
+
+    def _read_inherited(self) -> set[int]:
+        """Note the flows of previous processes, and the meters and ports that they use. Returns their generations.
+
+        No packet is served meanwhile, so this reads as little as it can.
+        """
+        generations = set[int]()
+        action_lists = set[bytes]()
+        for attrs in self._families.dump(self._families.flow, _WITHOUT_MASKS):
+            recirc_id, in_port = _recirc_id_and_port(attrs[FlowAttr.KEY])
+            self.inherited[_name(attrs)] = recirc_id
+            self.inherited_ports.add(in_port)
+            action_lists.add(attrs.get(FlowAttr.ACTIONS, b""))
+            ufid = attrs.get(FlowAttr.UFID, b"")
+            if ufid.startswith(_MAGIC):
+                generations.add(ufid[len(_MAGIC)])
+        for actions in action_lists:
+            self.inherited_meters.update(_arguments(actions, Action.METER))
+            self.inherited_ports.update(_arguments(actions, Action.OUTPUT))
+        return generations
 
     def put(self, flow: KernelFlow, actions: bytes) -> None:
         """Install a flow at the next `flush`.
@@ -96,10 +116,13 @@ class FlowTable:
         megaflow = flow.megaflow
         masked = blake2b(flow.mask.apply(flow.key), digest_size=12).digest()
         ufid = _MAGIC + bytes((self.generation,)) + masked
-        if ufid in self.flows and self.flows[ufid].megaflow is not megaflow:
+        known = self.flows.setdefault(ufid, flow)
+        if known is flow:
+            self.by_port[flow.origin] = self.by_port.get(flow.origin, 0) + 1
+        elif known.megaflow is not megaflow:
             return
         megaflow.handle = megaflow.handle or {}
-        megaflow.handle[ufid] = known = self.flows.setdefault(ufid, flow)
+        megaflow.handle[ufid] = known
         known.key, known.port, known.is_successor = flow.key, flow.port, flow.is_successor
         self._puts[len(self.waiting)] = ufid
         self.waiting.append(self._flow(Cmd.NEW, ufid, _match(flow, actions), CREATE))
@@ -125,14 +148,20 @@ class FlowTable:
             if _is_temporary(errors[at]) or self.flows[puts[at]].is_successor:
                 # Do not mark the megaflow as slow: its next packet misses, and installs the flow again.
                 continue
-            self.flows[puts[at]].megaflow.is_slow = True
-            if errors[at].errno not in self._logged:
-                self._logged.add(errors[at].errno)
-                log.warning(
-                    "the kernel refuses a flow (%s), so its packets take the slow path; dmesg may say why",
-                    errors[at].strerror,
-                )
+            self._note_refusal(self.flows[puts[at]], errors[at])
         return {at: at - 1 in puts and at - 1 in errors for at in errors if at not in puts}
+
+    def _note_refusal(self, flow: KernelFlow, error: OSError) -> None:
+        flow.megaflow.is_slow = True
+        flow.megaflow.slow_reason = "refused"
+        now = time.monotonic()
+        if now >= self._quiet_until:
+            self._quiet_until = now + LOG_INTERVAL_S
+            log.warning(
+                "the kernel refuses a flow (%s), so its packets take the slow path; "
+                "dpctl/dump-flows marks such flows, and dmesg may say why",
+                error.strerror,
+            )
 
     def change(self, modified: Sequence[tuple[bytes, bytes]], deleted: Sequence[bytes]) -> list[Usage]:
         """Modify the flows given as (UFID, actions), and delete the flows in `deleted`. Returns their usage so far."""
@@ -143,9 +172,16 @@ class FlowTable:
         for at, ufid in enumerate(deleted, len(modified)):
             if _is_temporary(replies.get(at)):
                 self._undeleted.append(attribute(FlowAttr.UFID, ufid))
-            del self.flows.pop(ufid).megaflow.handle[ufid]
+            self._forget(ufid)
         refused = [ufid for at, (ufid, _) in enumerate(modified) if isinstance(replies.get(at), OSError)]
         return usage + self.change((), refused) if refused else usage
+
+    def _forget(self, ufid: bytes) -> None:
+        flow = self.flows.pop(ufid)
+        del flow.megaflow.handle[ufid]
+        self.by_port[flow.origin] -= 1
+        if not self.by_port[flow.origin]:
+            del self.by_port[flow.origin]
 
     def dump(self) -> Iterator[Usage | None]:
         for attrs in self._families.dump(self._families.flow, _ONLY_STATS):
@@ -169,7 +205,7 @@ class FlowTable:
         """For each inherited flow that has been used: its UFID or key attribute, masked key, recirculation ids and time
         of last use.
         """
-        for found in self._families.dump(self._families.flow):
+        for found in self._families.dump(self._families.flow, _WITHOUT_MASKS):
             if (named := _name(found)) in self.inherited and FlowAttr.USED in found:
                 ids = tuple(_arguments(found.get(FlowAttr.ACTIONS, b""), Action.RECIRC))
                 yield named, found[FlowAttr.KEY], ids, _USED.unpack(found[FlowAttr.USED])[0] / 1000
@@ -181,21 +217,40 @@ class FlowTable:
         """
         self.waiting.append(self._families.message(self._families.flow, Cmd.DEL, named))
 
-    def delete_inherited(self) -> None:
-        """Delete the flows of the previous process."""
-        self._undeleted += self.inherited
+    def delete_inherited(self) -> Steps:
+        """Delete the flows of the previous process.
+
+        Those of the first pass go first, because a packet is lost if it misses with an old recirculation id.
+        """
+        names = sorted(self.inherited, key=self.inherited.__getitem__)
         self.inherited = {}
-        self.delete_again()
+        for at in range(0, len(names), _DELETED_AT_ONCE):
+            self._delete(names[at : at + _DELETED_AT_ONCE])
+            yield None
 
     def delete_again(self) -> None:
         """Retry failed deletions.
 
         A flow that was reinstalled meanwhile is deleted too, and its next packet installs it again.
         """
-        replies = self._families.channel.send(
-            [self._families.message(self._families.flow, Cmd.DEL, named) for named in self._undeleted]
-        )
-        self._undeleted = [named for at, named in enumerate(self._undeleted) if _is_temporary(replies.get(at))]
+        names, self._undeleted = self._undeleted, []
+        self._delete(names)
+
+    def _delete(self, names: list[bytes]) -> None:
+        requests = [self._families.message(self._families.flow, Cmd.DEL, named) for named in names]
+        replies = self._families.channel.send(requests)
+        self._undeleted += [named for at, named in enumerate(names) if _is_temporary(replies.get(at))]
+
+
+def _recirc_id_and_port(key: bytes) -> tuple[int, int]:
+    """Read both from the start of a key, where the kernel writes them in this order."""
+    recirc_id = 0
+    for kind, data in attributes(key):
+        if kind == Key.RECIRC_ID:
+            recirc_id = number_in(data)
+        elif kind == Key.IN_PORT:
+            return recirc_id, number_in(data)
+    return recirc_id, 0
 
 
 def _name(found: dict[int, bytes]) -> bytes:

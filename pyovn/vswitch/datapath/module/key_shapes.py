@@ -17,8 +17,16 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_NONE, LABELS, TAGS, PacketFields, empty_flow
 from pyovn.runtime.linux.netlink import attribute_spans, attributes
 from pyovn.vswitch.datapath.interface import TunnelKey
-from pyovn.vswitch.datapath.module.keys import LAYOUTS, NATIVE, is_matchable, mask_for, parse_tunnel
-from pyovn.vswitch.datapath.module.uapi import Key
+from pyovn.vswitch.datapath.module.keys import (
+    FRAGMENTS,
+    LAYOUTS,
+    NATIVE,
+    is_matchable,
+    mask_for,
+    options_mask,
+    parse_tunnel,
+)
+from pyovn.vswitch.datapath.module.uapi import Key, Tunnel
 
 MAX_SHAPES = 64
 """The maximum number of cached key layouts per key length. VMs choose the headers of their packets, so the cache must
@@ -27,8 +35,6 @@ be bounded.
 _HEADER = 4
 _CODES = {1: "B", 2: "H", 4: "I"}
 _TAG_PRESENT = slot.VLAN_PRESENT >> 8
-_FRAGMENTS = (0, slot.FRAG_ANY, slot.FRAG_ANY | slot.FRAG_LATER)
-"""The value of NW_FRAG for each value of enum ovs_frag_type."""
 
 
 @final
@@ -44,7 +50,7 @@ class ParsedKey:
         flow[slot.ETH_TYPE] = ETH_NONE
         for reader in shape.readers:
             reader.read(key, flow)
-        flow[slot.NW_FRAG] = _FRAGMENTS[flow[slot.NW_FRAG]]
+        flow[slot.NW_FRAG] = FRAGMENTS[flow[slot.NW_FRAG]]
         self.in_port = flow[slot.IN_PORT]
         self.recirc_id = flow[slot.RECIRC_ID]
         flow[slot.IN_PORT] = flow[slot.RECIRC_ID] = 0
@@ -110,6 +116,9 @@ class KeyShape:
 
     def __init__(self, example: bytes, vlan_limit: int) -> None:
         self.example = example
+        self.vlan_limit = vlan_limit
+        self.tag_types = _tag_types(example)
+        """The Ethernet types of the VLAN tags, outermost first."""
         structure = bytearray(len(example))
         for start, bits in _structure(example, 0, len(example)):
             structure[start : start + len(bits)] = bits
@@ -142,17 +151,30 @@ def shape_of(key: bytes, vlan_limit: int) -> KeyShape:
 
 
 def _structure(key: bytes, first: int, last: int) -> Iterator[tuple[int, bytes]]:
-    """The offsets and masks of the bits that define a shape: the attribute headers, and the tag-present bit of each
-    VLAN tag.
+    """The offsets and masks of the bits that define a shape: the headers of attributes and of Geneve options, and the
+    type and the tag-present bit of each VLAN tag.
     """
+    is_tagged = Key.VLAN in dict(attributes(key[first:last]))
     for kind, start, end in attribute_spans(key, first, last):
         yield start - _HEADER, b"\xff" * _HEADER
         if kind == Key.VLAN:
             yield start, bytes((_TAG_PRESENT,))
+        elif kind == Key.ETHERTYPE and is_tagged:
+            yield start, b"\xff" * (end - start)
         elif kind == Key.ENCAP:
             yield from _structure(key, start, end)
         elif kind == Key.TUNNEL:
-            yield from ((inner - _HEADER, b"\xff" * _HEADER) for _, inner, _ in attribute_spans(key, start, end))
+            for part, part_start, part_end in attribute_spans(key, start, end):
+                yield part_start - _HEADER, b"\xff" * _HEADER
+                if part == Tunnel.GENEVE_OPTS:
+                    yield part_start, options_mask(key[part_start:part_end], with_values=False)
+
+
+def _tag_types(key: bytes) -> tuple[int, ...]:
+    found = dict(attributes(key))
+    if Key.ENCAP not in found:
+        return ()
+    return int.from_bytes(found[Key.ETHERTYPE]), *_tag_types(found[Key.ENCAP])
 
 
 def _fields(
@@ -183,7 +205,7 @@ def kernel_mask(shape: KeyShape, bits: tuple[tuple[int, int], ...], is_first_pas
     wanted = dict(bits)
     if not is_matchable(shape.example, wanted):
         return None
-    mask = mask_for(shape.example, wanted, is_first_pass=is_first_pass)
+    mask = mask_for(shape.example, wanted, shape.vlan_limit, is_first_pass=is_first_pass)
     return KernelMask(
         mask, list(_masked_attributes(shape.example, 0, len(shape.example), mask, (Key.ENCAP, Key.TUNNEL)))
     )

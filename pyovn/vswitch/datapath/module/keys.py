@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from pyovn.core.caches import clearable_cache
 from pyovn.packet import slot
-from pyovn.packet.flow import PacketFields
+from pyovn.packet.flow import LABELS, TAGS, PacketFields
 from pyovn.runtime.linux.netlink import attribute, attributes
 from pyovn.vswitch.datapath.interface import TunnelKey
 from pyovn.vswitch.datapath.module.uapi import Key, Tunnel
@@ -16,6 +16,8 @@ from pyovn.vswitch.model.frozen_state import is_tunnel
 
 NATIVE: Final = sys.byteorder
 _NETWORK: Final = "big"
+FRAGMENTS = (0, slot.FRAG_ANY, slot.FRAG_ANY | slot.FRAG_LATER)
+"""The value of NW_FRAG for each value of enum ovs_frag_type."""
 
 
 class Layout(NamedTuple):
@@ -36,6 +38,11 @@ class Layout(NamedTuple):
             if value := values.get(at):
                 data[start:end] = (value % (1 << 8 * (end - start))).to_bytes(end - start, order)
         return bytes(data)
+
+    def unpack(self, data: bytes) -> dict[int, int]:
+        """The reverse of `pack`."""
+        order = NATIVE if self.is_native else _NETWORK
+        return {at: int.from_bytes(data[start:end], order) for at, start, end in self.fields}
 
 
 def _layout(*fields: tuple[int, int], padding: int = 0, is_native: bool = False) -> Layout:
@@ -98,15 +105,17 @@ def with_recirc_id(key: bytes, number: int) -> bytes:
     return attribute(Key.RECIRC_ID, number.to_bytes(4, NATIVE)) + b"".join(others)
 
 
-def mask_for(key: bytes, bits: Mapping[int, int], *, is_first_pass: bool) -> bytes:
+def mask_for(key: bytes, bits: Mapping[int, int], vlan_limit: int, *, is_first_pass: bool) -> bytes:
     """Encode a mask for `bits`, which is keyed by index in `PacketFields`, plus the prerequisites that the kernel
-    requires. VLAN tags, MPLS labels and tunnels match exactly.
+    requires. These include the number of VLAN tags and their types.
     """
-    wanted = {**bits, slot.NW_FRAG: -1, slot.CT_STATE: bits.get(slot.CT_STATE, 0) & _CT_STATES}
+    wanted = {**bits, slot.CT_STATE: bits.get(slot.CT_STATE, 0) & _CT_STATES}
+    if slot.NW_FRAG in bits:
+        wanted[slot.NW_FRAG] = -1
     if not _TRANSPORT.isdisjoint(bits):
         wanted[slot.NW_PROTO] = -1
     found = dict(attributes(key))
-    parts = [*_masks(found, wanted)]
+    parts = [*_masks(found, wanted, TAGS[:vlan_limit])]
     if is_first_pass:
         parts.append(attribute(Key.IN_PORT, b"\xff" * 4))
     if Key.TUNNEL in found and (is_first_pass or any(map(is_tunnel, bits))):
@@ -114,17 +123,32 @@ def mask_for(key: bytes, bits: Mapping[int, int], *, is_first_pass: bool) -> byt
     return b"".join(parts)
 
 
-def _masks(found: Mapping[int, bytes], wanted: dict[int, int]) -> Iterator[bytes]:
+def _masks(found: Mapping[int, bytes], wanted: dict[int, int], tags: tuple[int, ...]) -> Iterator[bytes]:
+    """The masks of the attributes at one depth of a key. `tags` has the fields of the VLAN tags from there on."""
     if Key.ND in found and not wanted.keys().isdisjoint((slot.ND_TARGET, slot.ARP_SHA, slot.ARP_THA)):
         wanted = wanted | {slot.TP_SRC: -1, slot.TP_DST: -1}
     for kind, data in found.items():
         if kind in LAYOUTS:
             yield attribute(kind, LAYOUTS[kind].pack(wanted))
         elif kind == Key.ENCAP:
-            yield attribute(kind, b"".join(_masks(dict(attributes(data)), wanted)) if data else b"")
-        elif kind in (Key.RECIRC_ID, Key.VLAN, Key.MPLS):
+            yield attribute(kind, b"".join(_masks(dict(attributes(data)), wanted, tags[1:])))
+        elif kind == Key.VLAN:
+            tag_bits = wanted.get(tags[0], 0) if tags else 0
+            yield attribute(kind, (tag_bits & 0xFFFF | slot.VLAN_PRESENT).to_bytes(2))
+        elif kind == Key.MPLS:
+            yield attribute(kind, _labels_mask(len(data) // 4, wanted))
+        elif kind == Key.RECIRC_ID:
             yield attribute(kind, b"\xff" * len(data))
+    # The key of an LLC frame has no Ethernet type, and this mask matches its absence.
     yield attribute(Key.ETHERTYPE, b"\xff\xff")
+
+
+def _labels_mask(count: int, wanted: Mapping[int, int]) -> bytes:
+    """The mask of `count` MPLS labels. It ends at the last matched one, because its length is matched too."""
+    masks = [wanted.get(at, 0) & 0xFFFFFFFF for at in LABELS[:count]]
+    while len(masks) > 1 and not masks[-1]:
+        masks.pop()
+    return b"".join(mask.to_bytes(4) for mask in masks)
 
 
 def _tunnel_mask(found: Mapping[int, bytes], bits: Mapping[int, int]) -> bytes:
@@ -135,19 +159,33 @@ def _tunnel_mask(found: Mapping[int, bytes], bits: Mapping[int, int]) -> bytes:
         if Tunnel.IPV6_DST in found
         else {Tunnel.IPV4_SRC: 4, Tunnel.IPV4_DST: 4}
     )
-    # Match the options even if there are none. Otherwise the flow would match packets with any options.
-    whole[Tunnel.GENEVE_OPTS] = len(found.get(Tunnel.GENEVE_OPTS, b""))
     ttl = attribute(Tunnel.TTL, bytes((bits.get(slot.TUN_TTL, 0) & 0xFF,)))
-    return b"".join(attribute(kind, b"\xff" * size) for kind, size in whole.items()) + ttl
+    # Match the options even if there are none. Otherwise the flow would match packets with any options.
+    reads_values = any(at >= slot.TUN_METADATA0 for at in bits)
+    options = attribute(Tunnel.GENEVE_OPTS, options_mask(found.get(Tunnel.GENEVE_OPTS, b""), with_values=reads_values))
+    return b"".join(attribute(kind, b"\xff" * size) for kind, size in whole.items()) + options + ttl
+
+
+def options_mask(options: bytes, *, with_values: bool) -> bytes:
+    """A mask for the headers of Geneve options, and perhaps for their values."""
+    fill = b"\xff" if with_values else b"\0"
+    return b"".join(b"\xff" * 4 + fill * len(value) for _, _, value in _options(options))
 
 
 def is_matchable(key: bytes, bits: Mapping[int, int]) -> bool:
     """Whether the kernel can match these bits for this key. It cannot if the key lacks their attribute."""
     found = dict(attributes(key))
-    if slot.ND_RESERVED in bits or slot.ND_OPTIONS_TYPE in bits:
+    if slot.ND_RESERVED in bits or slot.ND_OPTIONS_TYPE in bits or _is_truncated(found):
         return False
     has_tuple = Key.CT_ORIG_TUPLE_IPV4 in found or Key.CT_ORIG_TUPLE_IPV6 in found
     return has_tuple or _ORIGINAL_TUPLE.isdisjoint(bits) or slot.CT_STATE in bits
+
+
+def _is_truncated(found: Mapping[int, bytes]) -> bool:
+    """Whether the frame ends within its VLAN tags or MPLS labels. The kernel refuses its own key of such a frame."""
+    if Key.ENCAP in found:
+        return not any(found[Key.VLAN]) or _is_truncated(dict(attributes(found[Key.ENCAP])))
+    return found.get(Key.MPLS) == b""
 
 
 def metadata_key(flow: PacketFields) -> bytes:

@@ -8,15 +8,17 @@ import os
 from collections.abc import Sequence
 from contextlib import closing, suppress
 
+from pyovn.core.budget import Steps
 from pyovn.runtime.io.worker import Chore, in_worker
 from pyovn.runtime.linux import netdev
+from pyovn.runtime.linux.genetlink import is_bound
 from pyovn.runtime.linux.netdev import LinkState
 from pyovn.runtime.linux.netlink import ECHO, attribute
 from pyovn.vswitch.datapath.interface import DatapathError
 from pyovn.vswitch.datapath.module import uapi, vports
 from pyovn.vswitch.datapath.module.datapath import ModuleDatapath
 from pyovn.vswitch.datapath.module.encoding import u32
-from pyovn.vswitch.datapath.module.families import Families, datapath_of, number_in, parsed
+from pyovn.vswitch.datapath.module.families import U32, Families, datapath_of, number_in, parsed
 from pyovn.vswitch.datapath.module.features import best_hash_algorithm, check_actions
 from pyovn.vswitch.datapath.module.uapi import Cmd, Dp, Vport
 from pyovn.vswitch.datapath.module.upcalls import UpcallSocket
@@ -45,6 +47,23 @@ def existing_ports(families: Families) -> list[str]:
     except OSError:
         return []
     return [name for found in families.dump(families.vport) if (name := _name_in(found)) != NAME]
+
+
+def has_running_switch(families: Families) -> bool:
+    """Whether a process listens for the upcalls of `ovs-system`. Call `existing_ports` first."""
+    datapath = parsed(families.request(families.datapath, Cmd.GET, _NAMED))
+    is_by_cpu = number_in(datapath[Dp.USER_FEATURES]) & uapi.DP_F_DISPATCH_UPCALL_PER_CPU
+    pids = datapath.get(Dp.PER_CPU_PIDS, b"")
+    pids += b"".join(found[Vport.UPCALL_PID] for found in families.dump(families.vport))
+    if is_by_cpu and not any(pids):
+        # Older kernels do not report the sockets of this mode, so they may exist.
+        return True
+    return any(is_bound(pid) for (pid,) in U32.iter_unpack(pids) if pid)
+
+
+def delete_flows(families: Families) -> None:
+    """Delete all flows of the datapath. Call `existing_ports` first."""
+    families.request(families.flow, Cmd.DEL, b"")
 
 
 def _name_in(vport: dict[int, bytes]) -> str:
@@ -96,7 +115,8 @@ class ModuleProvider:
         self._taps: set[str] = set()
         self._links: dict[str, LinkState] = {}
         inherited = self.datapath.inherited_flows if self.datapath.table.inherited else None
-        self._takeover = Takeover(context.switch.ofproto, context.loop.now(), inherited)
+        self._takeover = Takeover(context, inherited, self._delete_inherited)
+        self._old_filters = context.old_filters
         self._retry_at = 0.0
         self._renew = context.renew
         self._checking = Chore(context.worker, self._check, interval_s=CHECK_S)
@@ -160,6 +180,7 @@ class ModuleProvider:
         except OSError as error:
             await in_worker(vports.delete_device, name)
             raise DatapathError(error.strerror) from None
+        await self._old_filters.examine(name)
 
     async def _close_tunnel(self, name: str) -> None:
         await self.close_device(name, delete=True)
@@ -209,18 +230,21 @@ class ModuleProvider:
                     vports.delete_device(name)
 
     def turn(self, now: float) -> None:
-        table = self.datapath.table
-        has_renewed = self._takeover.turn(now)
+        self._takeover.turn(now)
         self.datapath.flush()
-        if has_renewed:
-            log.info("deleting the %d datapath flows of the previous process", len(table.inherited))
-            table.delete_inherited()
-            for number in table.inherited_meters:
-                self.datapath.meters.delete(number)
         if now >= self._retry_at:
             self._retry_at = now + CHECK_S
-            table.delete_again()
+            self.datapath.table.delete_again()
         self._tunnels.turn()
+
+    def _delete_inherited(self) -> Steps:
+        table = self.datapath.table
+        self.datapath.flush()
+        log.info("deleting the %d datapath flows of the previous process", len(table.inherited))
+        yield from table.delete_inherited()
+        for number in table.inherited_meters:
+            self.datapath.meters.delete(number)
+            yield
 
     async def _check(self) -> None:
         """Recreate the datapath if it or one of its tunnel devices was deleted."""

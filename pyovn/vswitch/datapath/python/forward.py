@@ -40,7 +40,7 @@ from pyovn.vswitch.datapath.python.headers import exact_key
 from pyovn.vswitch.datapath.python.state import DatapathState, PortCache
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.datapath.revalidator import find
-from pyovn.vswitch.datapath.upcalls import is_sampled, new_megaflow, packet_out, reshape, to_userspace
+from pyovn.vswitch.datapath.upcalls import is_sampled, new_megaflow, packet_out, reshape, set_fields, to_userspace
 from pyovn.vswitch.effects import Datagram, OffloadedFrame, Transmit, make_transmit
 from pyovn.vswitch.model import liveness
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, fresh_state
@@ -237,7 +237,7 @@ def execute(dp: DatapathState, packet: Packet, actions: Sequence[DpAction], now:
 
 
 def _set_fields(dp: DatapathState, packet: Packet, action: SetFields, now: float, depth: int) -> bool:
-    action.apply(packet.flow)
+    set_fields(packet, action)
     return True
 
 

@@ -47,6 +47,7 @@ class UserspaceDatapath(DatapathState):
     keeps_idle_megaflows: bool = False
     """Set only with real devices, because tests with dummy devices expect Open vSwitch's expiry."""
     first_id: int = 0
+    kernel_table: None = None
     udp_ports: Counter[int] = field(default_factory=Counter)
     """The number of tunnels, keyed by UDP port."""
 
