@@ -17,13 +17,21 @@ class Edit(NamedTuple):
 _TUNING = "Internals: a constant for tuning has moved, and only functions and classes are promised."
 _PRIVATE = "Internals: it replaces a private method, which has moved."
 _CLOCK = "Internals: its fake clock advances with each reading, so it depends on how often the server reads the clock."
+_STORES_WITHOUT_SCHEMA = Edit(
+    "query/edits/test_writer.py",
+    "\n    connected = ",
+    "\n    schema = None\n    connected = ",
+    "Internals: the daemons' writer is not in promised.txt, and these mocks have only a part of the protocol `Store`.",
+)
 
 EDITS = {
     "26.3.10": (
+        _STORES_WITHOUT_SCHEMA,
         Edit("lab/test_sockets.py", "ovn._switch_of", "ovn.registry.switch_of", _PRIVATE),
         Edit("lab/test_sockets.py", 'ovn, "_switch_of"', 'ovn.registry, "switch_of"', _PRIVATE),
     ),
     "26.3.9": (
+        _STORES_WITHOUT_SCHEMA,
         Edit("ovsdb/test_crowd.py", "server import DOWNLOAD_S", "scheduler import DOWNLOAD_S", _TUNING),
         Edit("ovsdb/test_overloaded_server.py", "server import SHARE_NS", "scheduler import SHARE_NS", _TUNING),
         Edit("ovsdb/test_server.py", "server import ENOUGH", "scheduler import MAX_OUTPUT_BYTES as ENOUGH", _TUNING),
