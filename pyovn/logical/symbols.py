@@ -134,6 +134,8 @@ _CT_MARK_BITS = {
 CT_LABEL_BITS = {
     "ecmp_reply_eth": (32, 79), "label": (96, 127), "obs_point_id": (96, 127), "obs_unused": (0, 95),
     "acl_id": (80, 95), "nf": (7, 7), "nf_id": (17, 24), "tun_if": (8, 8), "tun_if_id": (80, 95),
+    # OVN 24.03 uses these instead of the mark while any chassis, such as a VTEP gateway, announces no features.
+    "blocked": (0, 0), "natted": (1, 1), "skip_snat": (2, 2), "force_snat": (3, 3), "ecmp_reply_port": (80, 95),
 }  # fmt: skip
 
 

@@ -100,3 +100,16 @@ def test_pinned_hosts_keep_forwarding_while_the_central_node_goes_first(older, t
             cloud.replace_controller(host, OURS)
         cloud.nbctl("--wait=hv sync")
     print(traffic.lost)
+
+
+def test_hosts_work_beside_a_chassis_without_features(older, tmp_path_factory):
+    """For such a chassis, which may be a VTEP gateway, ovn-northd falls back to its oldest conventions."""
+    with closing(Cloud(tmp_path_factory.mktemp("vtep"), older)) as cloud:
+        cloud.start()
+        cloud.run("central", "ovn-sbctl chassis-add gateway geneve 192.0.2.9")
+        cloud.nbctl("--wait=hv sync")
+        with Traffic(cloud) as traffic, traffic.during("hosts"):
+            for host in HOSTS:
+                cloud.replace_controller(host, OURS)
+            cloud.nbctl("--wait=hv sync")
+            assert cloud.run("hv1", "ovn-appctl -t ovn-controller debug/unusable-flows") == ""

@@ -74,6 +74,10 @@ _PARTS = (
     ),
     Heading("OVN-CONTROLLER"),
     Entry(
+        "ovn-northd 24.03 uses ct_label.blocked and similar fields, because the network has a VTEP gateway",
+        "Installs these flows. Upstream's 26.03 no longer knows the fields, and leaves the flows out.",
+    ),
+    Entry(
         "port_security has an IPv4 octet above 255",
         "Ignores the entry, and `ovn-nbctl problems` reports it. Upstream takes the octet modulo 256.",
     ),
