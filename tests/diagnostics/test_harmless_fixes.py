@@ -79,3 +79,9 @@ def test_forward_to_a_vip_is_replaced_by_one_to_its_backends(forward, vip):
     assert "load balancer inner" in answer["sentence"] and lab.sh("outside", get).status, answer
     type_in(lab, f"node1# {answer['remedy'][0]}")
     assert lab.sh("outside", get).status == 0
+
+
+def test_problems_labels_its_choice_between_two_ports_with_one_address_as_a_guess():
+    lab = lab_with("lsp-add web new -- set Logical_Switch_Port new 'addresses=\"02:00:00:00:00:44 10.0.1.2\"'")
+    (duplicate,) = [problem for problem in problems(lab) if "both have" in problem["text"]]
+    assert duplicate["guesses"] == ["vm1 is a guess: if its VM uses the address, change new instead"]

@@ -9,7 +9,7 @@ from typing import Any
 
 from pyovn.catalogue.addresses import Holder, duplicate_fault
 from pyovn.catalogue.entries import with_entry
-from pyovn.catalogue.fix import Blank, Guess, nbctl
+from pyovn.catalogue.fix import Blank, Fix, Guess, nbctl
 from pyovn.catalogue.neutron import forbidden_fixed_ip
 from pyovn.catalogue.ports import Port, forbidden_virtual_ip
 from pyovn.logical.port_security import allows_source, entries_in_effect, parse_entry
@@ -213,7 +213,12 @@ def _duplicate(db: Engine, address: str, name: str, holders: Iterable[str]) -> I
         new_ip = Blank("IP") if kept.kind == "router" else ""
         if fault := duplicate_fault(address, kept, own, new_ip):
             problem = problem_of(db, fault)
-            yield problem._replace(remedy="") if own.kind == "router" else problem
+            if own.kind == "router":
+                problem = problem._replace(remedy="")
+            elif kept.kind != "router" and isinstance(problem.remedy, Fix):
+                guess = f"{name} is a guess: if its VM uses the address, change {other} instead"
+                problem = problem._replace(remedy=problem.remedy.but(guess=guess))
+            yield problem
             return
 
 
