@@ -7,13 +7,16 @@ longer. So an upgrade replaces the hosts first, then the schemas, and then ovn-n
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Mapping
 from enum import Enum
 from typing import NamedTuple
 
 from pyovn.catalogue.fix import Fix, command
 from pyovn.catalogue.hosts import Host, runs_controller
 from pyovn.logical.version import INTERNAL_VERSION
+from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
+from pyovn.ovsdb.store import Store
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig, GlobalOptions
 from pyovn.schemas.vswitch_settings import HostIds
@@ -105,8 +108,31 @@ def controller_age(chassis: Host | sb.Chassis) -> ControllerAge:
 
 
 def hosts_of_age(age: ControllerAge, all_chassis: Iterable[Host | sb.Chassis]) -> list[str]:
-    """The sorted names of those hosts, for a message."""
-    return sorted(chassis.hostname or chassis.name for chassis in all_chassis if controller_age(chassis) is age)
+    """The sorted titles of those hosts: the host name if that is unique, or else the chassis name."""
+    hosts = list(all_chassis)
+    uses = Counter(host.hostname for host in hosts)
+    chosen = (host for host in hosts if controller_age(host) is age)
+    return sorted(host.hostname if host.hostname and uses[host.hostname] == 1 else host.name for host in chosen)
+
+
+def pin_of(settings: Mapping[str, str]) -> str:
+    """The key of a host's `external_ids` that pins it to its own version of ovn-northd; empty if there is none."""
+    flag = HostIds.ovn_match_northd_version
+    own = f"{flag}-{HostIds.system_id(settings)}"
+    key = own if own in settings else flag
+    return key if flag({flag: settings.get(key, "")}) else ""
+
+
+def upgrade_in_copy(southbound: Store) -> list[Operation]:
+    """The operations for a tool's copy of an older cloud, before pyovn's ovn-northd compiles it.
+
+    The hosts suit the cloud's real flows, and must not seem too old for those of the copy.
+    """
+    if needs_current_controllers(northd_release(southbound.rows(sb.SBGlobal).values())):
+        return []
+    newer_key = Mutation("other_config", "insert", {str(HostIds.ovn_evpn_local_ip): ""})
+    old = (row for row in southbound.rows(sb.Chassis).values() if controller_age(row) is ControllerAge.TOO_OLD)
+    return [Mutate(sb.Chassis, by_uuid(row.uuid), [newer_key]) for row in old]
 
 
 def needs_current_controllers(northd: Release | None) -> bool:

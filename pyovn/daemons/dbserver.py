@@ -9,6 +9,7 @@ import shlex
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from dataclasses import replace as with_fields
+from itertools import count
 
 from pyovn.core.machine import NEVER
 from pyovn.core.transport import Transport
@@ -24,7 +25,7 @@ from pyovn.ovsdb.serving.configuration import CLUSTERED, RELAY, Configuration, D
 from pyovn.ovsdb.serving.remotes import PLAIN, RemoteOptions, RemoteSpecError, check_spec, first_text
 from pyovn.ovsdb.serving.server import Server
 from pyovn.ovsdb.serving.source import Backup, Relay, Source
-from pyovn.ovsdb.storage.database_file import DatabaseFile, World, create_file, open_file
+from pyovn.ovsdb.storage.database_file import DatabaseFile, World, create_file, open_file, write_new
 from pyovn.ovsdb.storage.log import ClusteredFileError
 from pyovn.schemas import server as server_schema
 
@@ -193,9 +194,18 @@ class DatabaseServer:
                 "ovsdb error", f"{path}: {name} {stored.version} is not {wanted} nor an older version of it"
             )
         if canonical(stored) != canonical(schema):
-            log.info("%s: converting from schema version %s to %s", path, stored.version, schema.version)
+            backup = self._back_up(path, stored.version)
+            message = "%s: converting from schema version %s to %s; %s keeps the old file"
+            log.info(message, path, stored.version, schema.version, backup)
             self._convert(self.databases()[name], schema.to_json())
         return self.databases()[name]
+
+    def _back_up(self, path: str, version: str) -> str:
+        """Copy a file before its conversion, and return the copy's path. An older release cannot convert it back."""
+        names = (f"{path}.backup{version}-{number}" for number in count(1))
+        backup = next(name for name in names if not exists(self.world, name))
+        write_new(self.world.storage, backup, self.world.storage.read(path))
+        return backup
 
     def remove(self, name: str) -> None:
         """Stop serving a database and close its file."""

@@ -8,6 +8,7 @@ from functools import partial
 
 from pyovn.cli.options import Option
 from pyovn.core.failure import LeftOut
+from pyovn.core.machine import NEVER
 from pyovn.core.management import CommandError, Later
 from pyovn.core.paths import default_nb_db, default_sb_db
 from pyovn.daemons.expiry import ExpiryWatch
@@ -66,12 +67,12 @@ class NorthdTask:
         trim: Callable[[], None] = lambda: None,
         *,
         is_guarded: bool = False,
-        check_upgrade: Callable[[], bool] = lambda: False,
+        upgrade_guard: UpgradeGuard | None = None,
     ) -> None:
         """With `is_guarded`, the instance pauses instead of compiling a newer release's database with features that it
-        lacks. `check_upgrade` updates the machine's `pause_reasons`, and returns whether they have changed.
+        lacks. `upgrade_guard` pauses it in an older cloud.
         """
-        self._check_upgrade = check_upgrade
+        self._upgrade_guard = upgrade_guard
         self._is_guarded = is_guarded
         self._examination: Examination | None = None
         """The examination of the northbound database while this instance is active."""
@@ -91,7 +92,7 @@ class NorthdTask:
         known before the next recomputation reports its progress.
         """
         machine = self._machine
-        if self._check_upgrade():
+        if self._upgrade_guard and self._upgrade_guard.turn(now):
             # The request for the lock, or its release, needs another iteration.
             return True
         is_new = self._examine()
@@ -148,7 +149,8 @@ class NorthdTask:
             self._examination = None
 
     def due(self) -> float:
-        return min(self._machine.due(), self._problem_log.due())
+        guard_due = self._upgrade_guard.due() if self._upgrade_guard else NEVER
+        return min(self._machine.due(), self._problem_log.due(), guard_due)
 
     def _log_status(self) -> None:
         machine = self._machine
@@ -253,19 +255,10 @@ def drive(process: DaemonProcess, nb_store: Store, sb_store: Store, want_lock: C
     machine = Northd(nb_store, sb_store, process.world.now_ms)
     machine.paused = "dry-run" in process.options
     replicas = [store for store in (nb_store, sb_store) if isinstance(store, Replica)]
-    guard = UpgradeGuard(nb_store, sb_store)
-
-    def check_upgrade() -> bool:
-        guard.follow()
-        if guard.reasons == machine.pause_reasons:
-            return False
-        machine.pause_reasons = guard.reasons
-        # An instance of the older release can have the lock meanwhile, and go on compiling.
-        want_lock(None if guard.reasons or machine.paused else LOCK)
-        return True
-
     is_guarded = OVERRIDE not in process.options
-    task = NorthdTask(machine, replicas, process.trim, is_guarded=is_guarded, check_upgrade=check_upgrade)
+    task = NorthdTask(
+        machine, replicas, process.trim, is_guarded=is_guarded, upgrade_guard=UpgradeGuard(machine, want_lock)
+    )
     process.add_timed(LOOP, task, *stopwatches.ALL)
     # Log this only once the loop runs, because callers treat console output during start-up as an error.
     process.loop.post(lambda: log.info("OVN internal version is : [%s]", INTERNAL_VERSION))

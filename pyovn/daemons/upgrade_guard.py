@@ -1,18 +1,25 @@
 """Keeps ovn-northd paused while its logical flows would stop the traffic of an older cloud.
 
-The guard keeps no history. Its result follows from the present rows, so a standby or restarted instance agrees with the
-active one, and the pause ends by itself. The first transaction of ovn-northd writes its own version to SB_Global. From
-then on no host causes a pause, because one old host must not stop the changes of all others.
+The result follows from the rows, so a standby or restarted instance agrees with the active one, and the pause ends by
+itself. The first transaction of ovn-northd writes its own version to SB_Global. From then on no host causes a pause,
+because one old host must not stop the changes of all others.
+
+The guard remembers only the old hosts whose rows have disappeared. An ordinary restart of ovn-controller deletes its
+row for a moment, and a takeover cannot be undone.
 """
 
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 
-from pyovn.catalogue.fix import command, nbctl
+from pyovn.catalogue.fix import command, nbctl, setting_fix
 from pyovn.catalogue.releases import (
+    OLDEST_NORTHD,
     OWN_RELEASE,
     ControllerAge,
+    Release,
+    controller_age,
     hosts_of_age,
     northd_release,
     outdated_controllers,
@@ -20,63 +27,96 @@ from pyovn.catalogue.releases import (
     upgrade_fix,
 )
 from pyovn.core.listing import some_of
+from pyovn.core.machine import NEVER
 from pyovn.core.management import PauseReason
 from pyovn.core.printable import printable
+from pyovn.northd.northd import LOCK, Northd
 from pyovn.ovsdb.client.replica import Replica
-from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
+from pyovn.schemas.vswitch_settings import HostIds
 
 log = logging.getLogger("ovn_northd")
 
 MAX_NAMED = 20
+RETURN_S = 600
+"""How long an old host without a Chassis row still counts. That is enough for a reboot."""
+_OVERRIDE = nbctl("set", "NB_Global", ".", f"options:{GlobalOptions.ignore_old_chassis}=true")
 
 
 class UpgradeGuard:
-    """Finds the reasons for a pause in the two databases."""
+    """Maintains the `pause_reasons` of an ovn-northd, in the order in which the operator must remove them.
 
-    def __init__(self, northbound: Store, southbound: Store) -> None:
-        self.reasons: list[PauseReason] = []
-        """The reasons for a pause, in the order in which to remove them."""
-        self._northbound = northbound
-        self._southbound = southbound
+    `want_lock` requests the southbound lock, or releases it if given None.
+    """
+
+    def __init__(self, machine: Northd, want_lock: Callable[[str | None], None]) -> None:
+        self._machine = machine
+        self._want_lock = want_lock
+        self._northbound = machine.nb
+        self._southbound = machine.sb
+        self._old_chassis: set[str] = set()
+        self._absent_until: dict[str, float] = {}
+        """The names of the old chassis whose rows have disappeared, each with the end of the wait for it."""
         self._examined: tuple[object, ...] = ()
         self._warnings: list[str] = []
 
-    def follow(self) -> None:
-        """Examine the databases if they have changed, and log any change of the result."""
+    def due(self) -> float:
+        return min(self._absent_until.values(), default=NEVER)
+
+    def turn(self, now: float) -> bool:
+        """Examine the databases if they have changed. Returns whether the reasons have changed."""
+        self._absent_until = {name: end for name, end in self._absent_until.items() if now < end}
         southbound = self._southbound
         if not southbound.connected or not self._northbound.connected:
-            return
+            return False
         schema_version = (southbound.schema and southbound.schema.version) or ""
         state = (
             schema_version,
+            len(self._absent_until),
             bool(southbound.rows(sb.LogicalFlow)),
             southbound.version(sb.SBGlobal),
             southbound.version(sb.Chassis),
             self._northbound.version(nb.NBGlobal),
         )
-        if state != self._examined:
-            self._examined = state
-            self._examine(schema_version)
+        if state == self._examined:
+            return False
+        self._examined = state
 
-    def _examine(self, schema_version: str) -> None:
-        all_chassis = list(self._southbound.rows(sb.Chassis).values()) if self._has_older_flows() else []
-        old_hosts = hosts_of_age(ControllerAge.TOO_OLD, all_chassis)
-
-        reasons = []
-        if old_hosts and not self._ignores_old_hosts():
-            reasons.append(_old_hosts_reason(old_hosts))
+        reasons = self._reasons_of_hosts(now)
         if problem := outdated_schema(schema_version):
             reasons.append(PauseReason(problem, self._conversion()))
-        self._set_reasons(reasons)
-
         if not reasons:
-            self._warn(old_hosts, hosts_of_age(ControllerAge.UNKNOWN, all_chassis))
+            self._warn()
+        if reasons == self._machine.pause_reasons:
+            return False
+        self._set_reasons(reasons)
+        return True
 
-    def _has_older_flows(self) -> bool:
+    def _older_release(self) -> Release | None:
+        """The release that has compiled the present flows, if it is an older one."""
         release = northd_release(self._southbound.rows(sb.SBGlobal).values())
-        return release is not None and release < OWN_RELEASE and bool(self._southbound.rows(sb.LogicalFlow))
+        has_flows = bool(self._southbound.rows(sb.LogicalFlow))
+        return release if release and release < OWN_RELEASE and has_flows else None
+
+    def _reasons_of_hosts(self, now: float) -> list[PauseReason]:
+        release = self._older_release()
+        if release is None or self._ignores_old_hosts():
+            self._old_chassis.clear()
+            self._absent_until.clear()
+            return []
+
+        present = {row.name: row for row in self._southbound.rows(sb.Chassis).values()}
+        ends = self._absent_until | dict.fromkeys(self._old_chassis, now + RETURN_S)
+        self._absent_until = {name: end for name, end in ends.items() if name not in present}
+        self._old_chassis = {name for name, row in present.items() if controller_age(row) is ControllerAge.TOO_OLD}
+
+        reasons = []
+        if self._old_chassis:
+            reasons.append(_old_hosts_reason(hosts_of_age(ControllerAge.TOO_OLD, present.values()), release))
+        if self._absent_until:
+            reasons.append(_absent_hosts_reason(sorted(self._absent_until)))
+        return reasons
 
     def _ignores_old_hosts(self) -> bool:
         roots = self._northbound.rows(nb.NBGlobal).values()
@@ -92,19 +132,22 @@ class UpgradeGuard:
 
     def _set_reasons(self, reasons: list[PauseReason]) -> None:
         for reason in reasons:
-            if reason not in self.reasons:
+            if reason not in self._machine.pause_reasons:
                 log.warning("This instance pauses, because %s. To go on: %s", reason.problem, reason.fix)
-        if self.reasons and not reasons:
+        if not reasons:
             log.info("This instance no longer waits for an upgrade.")
-        self.reasons = reasons
+        self._machine.pause_reasons = reasons
+        # An instance of the older release can have the lock meanwhile, and go on compiling.
+        self._want_lock(None if reasons or self._machine.paused else LOCK)
 
-    def _warn(self, old_hosts: list[str], unknown_hosts: list[str]) -> None:
+    def _warn(self) -> None:
         """Name the hosts whose traffic may stop when this instance takes over."""
+        all_chassis = list(self._southbound.rows(sb.Chassis).values()) if self._older_release() else []
         warnings = []
-        if old_hosts:
+        if old_hosts := hosts_of_age(ControllerAge.TOO_OLD, all_chassis):
             problem = outdated_controllers(_listed(old_hosts))
             warnings.append(f"{problem}. This instance goes on, because {GlobalOptions.ignore_old_chassis} is set.")
-        if unknown_hosts:
+        if unknown_hosts := hosts_of_age(ControllerAge.UNKNOWN, all_chassis):
             warnings.append(
                 f"ovn-controller on {_listed(unknown_hosts)} may be of OVN {ControllerAge.UNKNOWN.value}. "
                 "This instance goes on, because the Chassis rows of these releases look the same."
@@ -125,9 +168,23 @@ def _listed(hosts: list[str]) -> str:
     return printable(some_of(hosts, MAX_NAMED))
 
 
-def _old_hosts_reason(old_hosts: list[str]) -> PauseReason:
+def _old_hosts_reason(old_hosts: list[str], northd: Release) -> PauseReason:
     hosts = _listed(old_hosts)
-    fix = upgrade_fix(hosts)
-    override = nbctl("set", "NB_Global", ".", f"options:{GlobalOptions.ignore_old_chassis}=true")
-    advice = f"{fix.details.advice}; only if all these hosts are dead or pinned, run `{override}` instead"
-    return PauseReason(outdated_controllers(hosts), fix.but(advice=advice))
+    pin = HostIds.ovn_match_northd_version
+    if northd < OLDEST_NORTHD:
+        advice = f"then run `{_OVERRIDE}`, and upgrade these hosts afterwards"
+        fix = setting_fix(hosts, pin, "true", advice=advice)
+    else:
+        fix = upgrade_fix(hosts)
+        advice = (
+            f"{fix.details.advice}; remove {pin} there, or the upgrade does not show; "
+            f"only if all these hosts are dead or pinned, run `{_OVERRIDE}` instead"
+        )
+        fix = fix.but(advice=advice)
+    return PauseReason(outdated_controllers(hosts), fix)
+
+
+def _absent_hosts_reason(names: list[str]) -> PauseReason:
+    hosts = _listed(names)
+    problem = f"the old ovn-controller of chassis {hosts} has left, and gets {RETURN_S // 60} minutes to return"
+    return PauseReason(problem, upgrade_fix(hosts).but(advice=f"if no old host remains, `{_OVERRIDE}` ends the wait"))

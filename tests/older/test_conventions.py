@@ -1,11 +1,13 @@
 """ovn-controller and the tools follow the conventions of the logical flows of 24.03."""
 
 import re
+from unittest.mock import patch
 
 import pytest
 
 from pyovn.programs.subcommands import why
 from tests.diagnostics.test_catalogue import faults
+from tests.diagnostics.why.small_network import in_lab
 from tests.older.lab import NORTHD, older_lab
 from tests.older.record import FLOWS
 
@@ -64,3 +66,19 @@ def test_northd_before_24_03_is_logged_and_reported(tmp_path, caplog):
     assert sentence in caplog.text
     (fault,) = faults(lab, "node2")
     assert sentence in fault["problem"]
+
+
+def test_doctor_names_a_forgotten_pin_and_its_fix_works(tmp_path):
+    lab = older_lab(tmp_path)
+    lab.must("node2", "ovs-vsctl set Open_vSwitch . external_ids:ovn-match-northd-version=true")
+    (fault,) = faults(lab, "node2")
+    assert "applies no changes" in fault["problem"]
+    lab.must("node2", fault["fix"])
+    assert faults(lab, "node2") == []
+
+
+def test_doctor_asks_the_local_controller_for_its_release():
+    lab = in_lab()
+    with patch("pyovn.daemons.process.version_text", return_value="ovn-controller 25.09.2\nOpen vSwitch Library 3.6.0"):
+        (fault,) = faults(lab, "node2")
+    assert fault["problem"] == "ovn-controller is older than ovn-northd; it may drop traffic"

@@ -5,6 +5,7 @@ import re
 import pytest
 
 from pyovn.catalogue.releases import ControllerAge, controller_age
+from pyovn.daemons.upgrade_guard import RETURN_S
 from pyovn.schemas import sb
 from tests.diagnostics.test_catalogue import faults, problems
 from tests.lab.copies import copy_of
@@ -89,7 +90,9 @@ def test_printed_option_ends_the_pause_and_the_hosts_become_problems(lab):
 
 
 def test_old_host_that_joins_later_is_reported_but_causes_no_pause(lab):
-    lab.must("node1", f"{NORTHD} resume && ovn-sbctl chassis-del hv1 -- chassis-del hv2 && ovn-nbctl --wait=sb sync")
+    register(lab, 1, "26.03")
+    register(lab, 2, "26.03")
+    lab.must("node1", f"{NORTHD} resume && ovn-nbctl --wait=sb sync")
     register(lab, 3, "24.03")
     lab.must("node1", "ovn-ctl restart_northd")
     assert status(lab) == ACTIVE
@@ -98,7 +101,8 @@ def test_old_host_that_joins_later_is_reported_but_causes_no_pause(lab):
 
 
 def test_operators_pause_outlasts_the_last_old_host(lab):
-    lab.must("node1", "ovn-sbctl chassis-del hv1 -- chassis-del hv2")
+    register(lab, 1, "26.03")
+    register(lab, 2, "26.03")
     assert status(lab) == "Status: paused\n"
 
 
@@ -115,3 +119,34 @@ def test_old_hosts_are_no_problem_in_the_copy_of_an_older_cloud(lab, tmp_path):
     copy = copy_of(tmp_path / "copy")
     assert copy.must("central", f"{NORTHD} status") == ACTIVE
     assert "too old" not in copy.must("central", "pyovn problems")
+
+
+def test_restart_of_the_last_old_host_does_not_end_the_pause_but_its_removal_does(lab):
+    register(lab, 1, "26.03")
+    lab.must("node1", f"{NORTHD} resume && ovn-sbctl chassis-del hv2")
+    assert "chassis hv2 has left" in status(lab)
+    register(lab, 2, "25.03")
+    lab.wait(RETURN_S)
+    assert "on hv2 is of" in status(lab)
+    lab.must("node1", "ovn-sbctl chassis-del hv2")
+    lab.wait(RETURN_S)
+    assert status(lab) == ACTIVE
+
+
+def test_pause_before_24_03_advises_the_pinned_order(lab):
+    lab.must("node1", "ovn-sbctl set SB_Global . options:northd_internal_version=23.03.1-20.27.0-70.6")
+    assert "Fix: ovs-vsctl set Open_vSwitch . external_ids:ovn-match-northd-version=true" in status(lab)
+
+
+def test_why_doubts_an_old_host_only_under_newer_flows(lab):
+    lab.must("node2", "ovn-appctl -t ovn-controller debug/pause")
+    chassis = lab.must("node2", "ovs-vsctl get Open_vSwitch . external_ids:system-id").strip()
+    lab.must("node1", f"ovn-sbctl remove Chassis {chassis} other_config ovn-evpn-local-ip is-pyovn")
+    assert lab.must("node1", "pyovn why vm1 vm2").startswith("yes")
+    assert "too old" not in lab.must("node1", "pyovn preview lsp-del vm2")
+
+    lab.must("node1", f"ovn-nbctl set NB_Global . options:ignore_old_chassis=true && {NORTHD} resume")
+    assert status(lab) == ACTIVE
+    answer = lab.sh("node1", "pyovn why vm1 vm2").out
+    assert answer.startswith("unknown")
+    assert "ovn-controller on node2 is of OVN 25.03 or earlier" in answer

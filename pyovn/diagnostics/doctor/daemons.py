@@ -106,7 +106,6 @@ def _waits_for_flows(node: Node) -> bool:
 def controller(node: Node) -> Iterator[Finding]:
     """Check `ovn-controller`, and its connections to the southbound database and the integration bridge."""
     yield from _daemon_faults(node)
-    yield from own_release(node)
     yield from _unusable_flows(node)
     if node.locks_out_controller:
         bridge = node.integration_bridge
@@ -148,7 +147,7 @@ def _daemon_faults(node: Node) -> Iterator[Finding]:
         yield Finding("ovn-controller is paused", "its debug/status is `paused`", fix)
     elif status != "connected":
         yield _connection_fault(node, status)
-    elif finding := _wrong_certificate(node):
+    elif finding := own_release(node) or _wrong_certificate(node):
         yield finding
     elif reason := _registration_failure(node):
         fix = "ovn-ctl join  # with the corrected settings"
@@ -371,12 +370,12 @@ def central_daemons(node: Node) -> Iterator[Finding]:
         )
     elif node.expects_northd:
         yield from _northd_connections(node)
-        yield from _refused_rows(node, "ovn-northd")
+        yield from _refused_rows(node, node.northd)
 
 
 def _northd_connections(node: Node) -> Iterator[Finding]:
     def is_disconnected(short: str) -> bool:
-        return node.reply("ovn-northd", f"{short}-connection-status") == "not connected"
+        return node.reply(node.northd, f"{short}-connection-status") == "not connected"
 
     for database, short, name in ((NORTHBOUND, "nb", "northbound"), (SOUTHBOUND, "sb", "southbound")):
         # In a cluster, ovn-northd has to find the new leader after each election. If there is none, the cluster check
@@ -394,7 +393,7 @@ def _northd_connections(node: Node) -> Iterator[Finding]:
 def local_northd(node: Node) -> Finding | None:
     """The fault of this machine's `ovn-northd`, if it has one."""
     try:
-        status = node.system.ask("ovn-northd", "status")
+        status = node.system.ask(node.northd, "status")
     except CannotCheck as error:
         if node.relies_on_other_northd:
             return None
@@ -402,16 +401,16 @@ def local_northd(node: Node) -> Finding | None:
         fix = restart("northd") if isinstance(error, NoAnswer) else command("ovn-ctl", "start_northd")
         return Finding(f"ovn-northd does not answer; {consequence}", str(error), fix)
 
-    return _pause(status) if "paused" in status else None
+    return _pause(node.northd, status) if "paused" in status else None
 
 
-def _pause(status: str) -> Finding:
+def _pause(daemon: str, status: str) -> Finding:
     """The finding for a paused `ovn-northd`. Of several reasons, only the first has a fix that is safe now."""
     from pyovn.core.management import pause_reasons_in
 
     reasons = pause_reasons_in(status)
     if not reasons:
-        return Finding("ovn-northd is paused", status.strip(), "ovn-appctl -t ovn-northd resume")
+        return Finding("ovn-northd is paused", status.strip(), f"ovn-appctl -t {daemon} resume")
     first, *later = reasons
     evidence = "its status is `paused`, and it will resume by itself"
     for reason in later:

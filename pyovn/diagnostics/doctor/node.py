@@ -192,6 +192,13 @@ class Node:
         return self.has_northbound_server and is_in_run_directory and not self.is_backup
 
     @cached_property
+    def northd(self) -> str:
+        """The name of the local process that runs `ovn-northd`."""
+        if self.system.exists(f"{self._ovn_rundir}/ovn-northd.pid"):
+            return "ovn-northd"
+        return "ovn-central" if self.system.exists(f"{self._ovn_rundir}/ovn-central.pid") else "ovn-northd"
+
+    @cached_property
     def relies_on_other_northd(self) -> bool:
         """Whether this is a cluster member on which `ovn-northd` neither runs nor has crashed.
 

@@ -5,17 +5,39 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from pyovn.catalogue import releases
+from pyovn.catalogue.fix import setting_fix
 from pyovn.catalogue.hosts import Host
 from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.system import Finding, failure_of
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig
 
 
-def own_release(node: Node) -> Iterator[Finding]:
-    """Check this host. Other checks report it if the southbound database is unreachable, or lacks the host."""
-    if not failure_of(lambda: node.chassis):
-        yield from mixed_releases(node, [node.chassis])
+def own_release(node: Node) -> Finding | None:
+    """Ask this host's controller for its release, which its Chassis row shows only roughly, or not at all if pinned."""
+    version = node.reply("ovn-controller", "version")
+    running = releases.release_of(version.removeprefix("ovn-controller "))
+    if running is None:
+        return None
+    try:
+        northd = releases.northd_release(node.rows(sb.SBGlobal, "options"))
+        pin = releases.pin_of(node.settings)
+    except CannotCheck:
+        # Another check reports the database that does not answer.
+        return None
+    if northd is None or northd == running:
+        return None
+
+    evidence = f"ovn-controller is of OVN {running}, and ovn-northd {northd} has compiled the logical flows"
+    is_pyovn = "pyovn" in version
+    if is_pyovn and (problem := releases.unsupported_northd(northd)):
+        return Finding(problem, evidence, releases.NORTHD_UPGRADE_FIX)
+    if running < northd and not is_pyovn:
+        consequence = f"it applies no changes, because {pin} is set" if pin else "it may drop traffic"
+        return Finding(f"ovn-controller is older than ovn-northd; {consequence}", evidence, releases.upgrade_fix(""))
+    if pin:
+        return Finding(f"ovn-controller applies no changes, because {pin} is set", evidence, setting_fix("", pin, ""))
+    return None
 
 
 def mixed_releases(node: Node, hosts: Iterable[Host]) -> Iterator[Finding]:

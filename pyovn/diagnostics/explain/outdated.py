@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 
+from pyovn.catalogue import releases
 from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.catalogue.hosts import runs_controller
 from pyovn.core.listing import some_of
@@ -21,6 +22,7 @@ from pyovn.diagnostics.network.liveness import (
 )
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import in_order
+from pyovn.schemas import sb
 
 NOT_COMPILED = "the southbound database lacks the latest changes; is ovn-northd running?"
 _SENTENCES = {
@@ -39,6 +41,19 @@ def outdated_on_path(question: Question) -> Iterator[Evidence]:
     """The `outdated` evidence for the path of a question."""
     if question.on_hosts:
         yield from outdated(question.network, lambda hosts: hosts & hosts_on_path(question))
+        yield from _too_old(question.network, hosts_on_path(question))
+
+
+def _too_old(network: ReadNetwork, hosts: Iterable[int]) -> Iterator[Evidence]:
+    """The evidence about those of the hosts that misread the logical flows."""
+    names = releases.hosts_of_age(releases.ControllerAge.TOO_OLD, filter(None, map(network.chassis, hosts)))
+    if not names:
+        return
+    northd = releases.northd_release(network.southbound.where(sb.SBGlobal, columns="options"))
+    if releases.needs_current_controllers(northd):
+        yield Evidence(
+            releases.outdated_controllers(some_of(names)), Row("Chassis", names[0], "name"), fate=Fate.AT_RISK
+        )
 
 
 def outdated(network: ReadNetwork, relevant: Callable[[frozenset[int]], frozenset[int]]) -> Iterator[Evidence]:

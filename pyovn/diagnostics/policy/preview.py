@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
+from pyovn.catalogue.releases import upgrade_in_copy
 from pyovn.diagnostics.database.fetch import Fetch, fetch_in, hiding, undone
 from pyovn.diagnostics.database.forks import OWN_OPTIONS, fork_of, marked_as_unpatched
 from pyovn.diagnostics.database.memory import KEPT_ROWS, RowListCache
@@ -59,6 +60,8 @@ class Preview:
         self.fork = fork_of(northbound) if compiler is None else ""
         """The fork of OVN whose ovn-northd the network runs, if any."""
         lacks_southbound = not southbound.rows(sb.DatapathBinding)
+        if upgrade := upgrade_in_copy(southbound):
+            southbound.transact(upgrade)
         if compiler is not None:
             compiler.move_to(northbound, southbound)
         self.compiler = compiler or Northd(northbound, southbound)

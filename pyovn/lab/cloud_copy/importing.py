@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from types import ModuleType
 from zlib import crc32
 
-from pyovn.catalogue.releases import ControllerAge, controller_age
+from pyovn.catalogue.releases import upgrade_in_copy
 from pyovn.cli.copies import scratch
 from pyovn.diagnostics.network.outside_model import Outside
 from pyovn.diagnostics.outside.defaults import whole_outside
@@ -18,11 +18,8 @@ from pyovn.lab.switches import rows_of
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.foreign import RECORD
 from pyovn.ovsdb.operation import Insert, Named, Operation, Update, by_uuid
-from pyovn.ovsdb.row import replace
 from pyovn.ovsdb.storage.record import snapshot
 from pyovn.schemas import nb, sb
-from pyovn.schemas.sb_settings import ChassisConfig
-from pyovn.schemas.vswitch_settings import HostIds
 
 Progress = Callable[[str], None]
 
@@ -41,7 +38,7 @@ def copy_cloud(
     """
     databases = {nb.SCHEMA: _file_of(nb, northbound)}
     if southbound is not None:
-        databases[sb.SCHEMA] = _file_of(sb, (_upgraded(row) for row in southbound if row.table is not sb.LogicalFlow))
+        databases[sb.SCHEMA] = _file_of(sb, (row for row in southbound if row.table is not sb.LogicalFlow))
     hostnames = {row.new.hostname for row in southbound or () if isinstance(row.new, sb.Chassis)}
     name = f"{CENTRAL}-node" if CENTRAL in hostnames else CENTRAL
     lab = SavedLab(FORMAT, VERSION, [SavedMachine(name, str(CENTRAL_ADDRESS), is_central=True, databases=databases)])
@@ -75,18 +72,12 @@ def describe_copy(copy: CloudCopy) -> SavedCopy:
     return SavedCopy(copy.outside, sorted(copy.dormant_datapaths))
 
 
-def _upgraded(row: Change) -> Change:
-    """Mark the host of an older release as pyovn's. In the copy it is not too old, even before it has started."""
-    chassis = row.new
-    if not isinstance(chassis, sb.Chassis) or controller_age(chassis) is not ControllerAge.TOO_OLD:
-        return row
-    newer_keys = {str(ChassisConfig.is_pyovn): "true", str(HostIds.ovn_evpn_local_ip): ""}
-    return Change(row.table, row.uuid, None, replace(chassis, other_config=chassis.other_config | newer_keys))
-
-
 def _file_of(module: ModuleType, rows: Iterable[Change]) -> str:
     own_rows = (row for row in rows if row.table not in RECORD.values())
-    return snapshot(scratch(module, own_rows).database, 0, "copy of a cloud").decode()
+    store = scratch(module, own_rows)
+    if module is sb:
+        store.transact(upgrade_in_copy(store))
+    return snapshot(store.database, 0, "copy of a cloud").decode()
 
 
 def _invent_hosts(copy: CloudCopy) -> None:

@@ -572,4 +572,5 @@ def test_central_node_is_checked_although_the_environment_lists_all_cluster_memb
 
 def test_switch_is_asked_for_its_version_only_once(system):
     system.replies["version"] = ["ovs-vswitchd (Open vSwitch) 3.7.0"] * 9
-    assert "passed: switch" in run(system)[1] and len(system.replies["version"]) == 8
+    # ovn-controller takes one of these replies too.
+    assert "passed: switch" in run(system)[1] and len(system.replies["version"]) == 7
