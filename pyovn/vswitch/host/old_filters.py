@@ -54,7 +54,7 @@ class OldFilters:
         self._is_removing = False
 
     async def examine(self, name: str) -> None:
-        """Remove the policer of a newly opened device, and note whether it has offloaded flows."""
+        """Remove the policer of a new port's device, and note whether it has offloaded flows."""
         if await in_worker(remove_filters, name, flows_too=False):
             self.with_flows.add(name)
 

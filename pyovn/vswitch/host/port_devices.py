@@ -355,9 +355,9 @@ async def _open(provider: Provider, old_filters: OldFilters, wanted: OpenDevice)
     """The opened device and the settings that it has refused, or None and the reason."""
     name = wanted.interface
     try:
-        queued = await provider.open_device(name, wanted.kind)
-        # Only now, because a device that cannot be opened may belong to another switch.
+        # This comes first, because before Linux 6.6 the eBPF program needs the tc priority of the old policer.
         await old_filters.examine(name)
+        queued = await provider.open_device(name, wanted.kind)
         link = await provider.link(name)
         refused = ""
         if link is not None and (missing := _missing(link, wanted)) != SetDevice(name):
@@ -371,6 +371,8 @@ async def _open(provider: Provider, old_filters: OldFilters, wanted: OpenDevice)
         if not isinstance(error, NetdevError | OSError):
             log_skipped(f"the device {name}", error)
         reason = _reason(error)
+    # A device that cannot be opened may belong to another switch.
+    old_filters.with_flows.discard(name)
     with LeftOut(lambda: f"the release of the device {name}"):
         await provider.close_device(name, delete=False)
     return None, reason
