@@ -46,6 +46,8 @@ def take_step(node, verb, program, *options):
 
 def replace_switch(host):
     """Without the kernel module, the bridges' devices do not outlast the switch."""
+    # A real network card would do this, and the userspace datapath of the other hosts relies on it.
+    host.complete_checksums("tunnel")
     take_step(host, "replace", "ovs-vswitchd", "--force")
     host.sh(f"ip address replace {host.tunnel_address}/24 dev br-tunnel; ip link set br-tunnel up")
 

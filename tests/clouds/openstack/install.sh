@@ -4,6 +4,8 @@ set -eu
 cd "$(dirname "$0")/../../.."
 requirements=tests/clouds/openstack/requirements.txt
 sh tests/integration/system.sh --unpack mariadb-server-core mariadb-server mariadb-client-core mariadb-client haproxy
+# Neutron's agent needs it for the namespaces of the metadata service.
+sh tests/integration/system.sh iptables
 cmp -s $requirements .venv/openstack/requirements.txt && exit
 .venv/bin/python -m venv --clear --without-pip .venv/openstack
 .venv/bin/python -m pip --python .venv/openstack/bin/python install -q --disable-pip-version-check -r $requirements
