@@ -169,6 +169,34 @@ def test_switch_is_replaced_and_restored_on_the_kernel_module(unpacked):
     subprocess.run(["tests/kernels/guest.sh", "-c", *shared, "6.12", *script], cwd=ROOT, check=True)
 
 
+def test_restored_switch_is_not_bypassed_by_the_ebpf_datapath(boot):
+    machine = boot()
+    take_step(machine, "replace --force ovs-vswitchd")
+    host.check_traffic(machine)
+    machine.sh(f"{PYOVN} restore --force ovs-vswitchd; systemctl reload ovs-vswitchd")
+    assert "eBPF datapath" in refusal(machine, "doctor")
+
+    for verb in ("replace", "restore"):
+        take_step(machine, f"{verb} --force ovs-vswitchd")
+        host.check_traffic(machine)
+    assert "eBPF datapath" not in machine.run(f"{PYOVN} doctor").stdout
+    machine.sh("ovs-ofctl add-flow br-int priority=65535,ip,actions=drop; ovs-appctl revalidator/purge")
+    assert machine.run("ip netns exec vm1 ping -c 1 -W 1 10.0.2.2").returncode == 1
+    host.check_status(machine)
+
+
+def test_checks_count_a_step_that_still_waits_for_its_restart(boot):
+    machine = boot()
+    take_step(machine, "replace ovn-controller")
+    host.check_traffic(machine)
+    machine.sh(f"{PYOVN} restore ovn-controller")
+    assert "after their next restarts" in refusal(machine, "replace ovn-northd")
+    machine.sh(f"{PYOVN} replace ovn-controller ovn-northd")
+    assert "after their next restarts" in refusal(machine, "restore ovn-controller")
+    machine.sh(f"{PYOVN} restore ovn-controller ovn-northd")
+    host.check_untouched(machine)
+
+
 def test_check_finds_pins_unknown_flows_and_ignored_settings(boot):
     machine = boot()
     # No controller can use this ACL, so it is no obstacle.
@@ -341,7 +369,7 @@ def return_to_backups(site):
         member.sh("systemctl stop ovn-central ovn-northd 'ovn-ovsdb-server-*'; mv /var/lib/ovn/*.db /root")
     site["host1"].sh("for backup in /var/lib/ovn/*.before-pyovn; do cp $backup ${backup%.*}; done")
     for member in site.machines.values():
-        member.sh(f"{PYOVN} restore ovn-northd; systemctl start ovn-central")
+        member.sh(f"{PYOVN} restore --force ovn-northd; systemctl start ovn-central")
         await_cluster(member)
         member.until("ovn-nbctl --wait=sb --timeout=10 sync")
 

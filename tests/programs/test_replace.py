@@ -80,7 +80,7 @@ def test_both_commands_can_be_repeated_and_leave_nothing_behind(prefix, pyovn):
     assert "pyovn" in output_of(prefix / "bin/ovn-controller", "--version")
     assert [step["state"] for step in json.loads(pyovn("replace --json"))["steps"]] == ["replaced", *4 * ["original"]]
     for _ in range(2):
-        pyovn("restore ovn-controller")
+        pyovn("restore --force ovn-controller")
         assert files_in(prefix) == before
 
 
@@ -119,7 +119,7 @@ def test_upgraded_program_is_not_overwritten_by_the_older_original(prefix, pyovn
     (prefix / "bin/ovn-controller").write_text(upgraded := ORIGINAL.replace("25.03.0", "25.03.1"))
     assert "ovn-controller: undone" in pyovn("replace")
     for verb in verbs:
-        pyovn(f"{verb} ovn-controller")
+        pyovn(f"{verb} --force ovn-controller")
     assert (prefix / "bin/ovn-controller").read_text() == upgraded
 
 
@@ -199,6 +199,35 @@ def test_second_attempt_puts_its_backup_at_the_usual_name_and_keeps_the_first(pr
     database.write_bytes(second := first + encode({"Logical_Switch": {ROW: {"name": "new"}}}))
     pyovn("replace schemas")
     assert [Path(f"{database}.before-pyovn{end}").read_bytes() for end in ("", ".1")] == [second, first]
+
+
+@pytest.mark.parametrize(("version", "status"), [("25.03.0", 1), ("26.03.0", 0)])
+def test_older_controller_is_not_restored_while_the_release_of_the_cloud_is_unknown(prefix, pyovn, version, status):
+    (prefix / "bin/ovn-controller").write_text(ORIGINAL.replace("25.03.0", version))
+    pyovn("replace ovn-controller")
+    assert ("stops forwarding" in pyovn("restore ovn-controller", status)) == bool(status)
+
+
+def test_older_schemas_are_not_restored_if_no_database_is_found(prefix, pyovn):
+    (prefix / "db/ovnnb_db.db").unlink()
+    pyovn("replace ovn-northd")
+    assert "may have been converted" in pyovn("restore ovn-northd", 1)
+
+
+def test_database_of_a_stopped_server_is_found_by_the_options_of_its_service(prefix, pyovn, tmp_path):
+    database = tmp_path / "elsewhere.db"
+    database.write_bytes((prefix / "db/ovnnb_db.db").read_bytes())
+    (prefix / "etc/default").mkdir(parents=True)
+    (prefix / "etc/default/ovn-central").write_text(f'OVN_CTL_OPTS="--db-nb-file={database}"\n')
+    assert "only a backup" in pyovn("replace schemas")
+    output_of(BIN / "ovsdb-tool", "convert", database, prefix / "share/ovn/ovn-nb.ovsschema")
+    assert f"{database}.before-pyovn of 20" in pyovn("restore schemas", 1)
+    assert f"{database}.before-pyovn of 20" in pyovn("replace ovn-northd")
+
+
+def test_schemas_are_not_restored_without_northd(pyovn):
+    pyovn("replace ovn-northd")
+    assert "would pause" in pyovn("restore schemas", 1)
 
 
 def test_schemas_are_refused_if_the_conversion_would_fail(prefix, pyovn):

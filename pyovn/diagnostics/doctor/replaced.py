@@ -5,10 +5,11 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Iterator
+from contextlib import suppress
 
 from pyovn.catalogue.fix import Blank, command
 from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.system import Finding
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 
 PREFIXES = ("/usr/local", "/usr")
 """The usual places of an installation, in the order of a PATH."""
@@ -18,6 +19,7 @@ SCHEMAS = "schemas"
 """The name of both schema files on the command line."""
 MARK = "pyovn replace"
 """Each replacement contains this text, and no file of upstream does."""
+_EBPF_DEVICE = "ovs-uplink"
 
 
 def record_of(prefix: str, name: str) -> str:
@@ -46,8 +48,22 @@ def replaced_files(node: Node) -> list[tuple[str, str]]:
     return [pair for pair in pairs if node.system.exists(f"{record_of(*pair)}/path")]
 
 
+def has_leftover_datapath(node: Node) -> bool:
+    """Whether upstream's switch has followed pyovn's without a cleanup."""
+    with suppress(CannotCheck):
+        if node.has_switch and node.system.exists(f"/sys/class/net/{_EBPF_DEVICE}"):
+            return "pyovn" not in node.switch_version and _EBPF_DEVICE in node.devices
+    return False
+
+
 def replacements(node: Node) -> Iterator[Finding]:
-    """Check that no package upgrade has undone a replacement, and that pyovn's program still exists."""
+    """Check that no package upgrade has undone a replacement, that pyovn's program still exists, and that its eBPF
+    datapath has not outlasted it.
+    """
+    if has_leftover_datapath(node):
+        problem = "pyovn's eBPF datapath forwards beside upstream's switch; it duplicates packets and ignores ACLs"
+        advice = "or replace and restore ovs-vswitchd again, with the restarts that those commands print"
+        yield Finding(problem, f"the device {_EBPF_DEVICE} exists", command("reboot", advice=advice))
     for prefix, name in replaced_files(node):
         path = next(filter(node.system.exists, usual_paths(prefix, name)), None)
         if path is None:

@@ -144,7 +144,7 @@ def _roles(node: Node, *, probe: bool) -> set[Role]:
         Role.RELAY: node.has_relay,
         Role.IPSEC_HOST: node.is_host and node.has_ipsec_monitor,
         Role.INTERCONNECTION: node.has_interconnection_daemon,
-        Role.REPLACED: bool(replaced.replaced_files(node)),
+        Role.REPLACED: bool(replaced.replaced_files(node)) or replaced.has_leftover_datapath(node),
         Role.PROBING_HOST: node.is_host and probe,
     }
     if any(applies.values()):

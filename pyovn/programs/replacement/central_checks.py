@@ -25,11 +25,10 @@ from pyovn.programs.replacement.clustered import database_files
 from pyovn.programs.replacement.databases import StoredDatabase, is_older, schema_in
 from pyovn.programs.replacement.installation import Installation, copy_of
 from pyovn.programs.replacement.results import Concern, Obstacle
-from pyovn.schemas import nb, sb
+from pyovn.schemas import declared_schema, nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
 
 _KEEP_NORTHD = "keep upstream's ovn-northd and schemas"
-_NO_FILES = "found no file of a northbound or southbound database here"
 
 
 def hosts(installation: Installation) -> Iterator[Concern]:
@@ -48,7 +47,7 @@ def hosts(installation: Installation) -> Iterator[Concern]:
     if names := hosts_of_age(ControllerAge.UNKNOWN, node.all_chassis):
         problem = f"ovn-controller on {some_of(names)} is of OVN {ControllerAge.UNKNOWN.value}"
         yield Concern(problem, "ask it with `ovn-appctl -t ovn-controller version`")
-    yield Concern(f"this upgrades the cloud from OVN {northd} to {OWN_RELEASE}; only a backup leads back")
+    yield Concern(f"this upgrades the cloud from OVN {northd} to {OWN_RELEASE}")
 
 
 def northbound_features(installation: Installation) -> Iterator[Concern]:
@@ -80,11 +79,24 @@ def original_northd(installation: Installation) -> Iterator[Concern]:
         yield Obstacle(problem, f"upgrade its package to {northd}, or return the databases to their backups first")
 
 
+def _local_databases(installation: Installation) -> list[StoredDatabase]:
+    if not installation.databases:
+        raise CannotCheck("found no file of a northbound or southbound database here")
+    return installation.databases
+
+
+def earlier_backups(installation: Installation) -> Iterator[Concern]:
+    """Name the backups of databases that an earlier step has converted, because they may be old."""
+    for database in installation.databases:
+        if database.backup.exists() and not is_older(database.schema, database.own_schema):
+            yield Concern(f"{database.path} is already converted, so its backup remains {database.way_back}")
+
+
 def conversion(installation: Installation) -> Iterator[Concern]:
     """Try what upstream's `ovn-ctl` does at each start. If that fails, it begins with an empty database."""
-    if not installation.databases:
-        raise CannotCheck(f"{_NO_FILES}; back them up before their servers start with these schemas")
-    for database in installation.databases:
+    advice = "" if installation.databases else "back them up yourself"
+    yield Concern("the databases are converted at their next start; only a backup leads back", advice)
+    for database in _local_databases(installation):
         if is_older(database.own_schema, database.schema):
             problem = f"{database.path} has the schema {database.schema.version}, which is newer than pyovn's"
             yield Obstacle(problem, _KEEP_NORTHD)
@@ -106,14 +118,14 @@ def original_schemas(installation: Installation) -> Iterator[Concern]:
         problem = "the kept schemas are those from before the replacement"
         advice = f"if their package is now of {OWN_RELEASE}, use --force, and reinstall it before the databases restart"
         yield Concern(problem, advice)
+    originals = {schema.name: schema for schema in (schema_in(file.original) for file in files)}
     try:
-        originals = {schema.name: schema for schema in (schema_in(file.original) for file in files)}
-        databases = installation.databases
-    except CannotCheck as error:
-        yield Obstacle(f"the databases may have been converted: {error}")
-        return
-    if not databases:
-        raise CannotCheck(f"{_NO_FILES}; never start a converted one with the older schemas")
+        databases = _local_databases(installation)
+    except CannotCheck:
+        if any(is_older(schema, declared_schema(name)) for name, schema in originals.items()):
+            problem = "the databases may have been converted, and ovn-ctl may then empty them with the older schemas"
+            yield Obstacle(problem, "if you know that no converted database starts from here, use --force")
+        raise
     for database in databases:
         original = originals.get(database.schema.name)
         if original and is_older(original, database.schema):
@@ -121,7 +133,7 @@ def original_schemas(installation: Installation) -> Iterator[Concern]:
                 f"{database.path} has been converted to the schema {database.schema.version}; "
                 f"with upstream's {original.version}, ovn-ctl may start with an empty database"
             )
-            advice = f"upgrade the packages to OVN {OWN_RELEASE}, or stop the servers and put the backups in place"
+            advice = f"upgrade the packages to OVN {OWN_RELEASE}, or stop the servers and return to {database.way_back}"
             yield Obstacle(problem, advice)
 
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+from pyovn.catalogue.releases import OWN_RELEASE
 from pyovn.cli.getopt import OptionError
 from pyovn.daemons.real.program import options_of
 from pyovn.diagnostics.doctor.replaced import SCHEMAS
@@ -33,6 +34,7 @@ _TO_PYOVN: dict[str, dict[str, Check]] = {
         "hosts": central_checks.hosts,
         "features": central_checks.northbound_features,
         "southbound schema": central_checks.southbound_schema,
+        "backups": central_checks.earlier_backups,
     },
 }
 _TO_UPSTREAM: dict[str, dict[str, Check]] = {
@@ -56,10 +58,31 @@ def run_checks(installation: Installation, step: Step, *, to_pyovn: bool) -> Non
             for concern in check(installation):
                 (step.obstacles if isinstance(concern, Obstacle) else step.warnings).append(concern)
         except CannotCheck as error:
-            is_absent = not step.running and step.program != SCHEMAS
+            # In an image build, the errors would only list the sockets that do not exist.
+            is_absent = installation.is_stopped and step.program != SCHEMAS
             reason = f"found no running {step.program}" if is_absent else str(error)
             reasons.setdefault(reason, []).append(name)
     step.not_checked = [f"{', '.join(names)}: {reason}" for reason, names in reasons.items()]
+
+
+def conflicts(installation: Installation, program: str, afterwards: Collection[str]) -> Iterator[Concern]:
+    """Check a step against this machine's other files. The databases show those only after a restart."""
+    if "ovn-northd" not in afterwards:
+        return
+    if program == SCHEMAS and program not in afterwards:
+        problem = "ovn-northd stays pyovn's, which would pause under an older schema"
+        yield Obstacle(problem, "`pyovn restore ovn-northd` restores both")
+    if program in ("ovn-controller", "ovn-northd") and "ovn-controller" not in afterwards:
+        if _returns_to_older_controller(installation):
+            problem = "after their next restarts, this machine's ovn-controller would be too old for its ovn-northd"
+            yield Obstacle(problem, "keep ovn-controller replaced as long as ovn-northd is")
+
+
+def _returns_to_older_controller(installation: Installation) -> bool:
+    if installation.files("ovn-controller") and any(each.is_pyovn for each in installation.running("ovn-controller")):
+        with suppress(CannotCheck):
+            return installation.original_release("ovn-controller") < OWN_RELEASE
+    return False
 
 
 def _checks_of(program: str, *, to_pyovn: bool) -> dict[str, Check]:

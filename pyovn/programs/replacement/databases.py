@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cached_property
@@ -52,6 +53,7 @@ class StoredDatabase:
 
     def __init__(self, path: Path) -> None:
         self.path = path
+        self.backup = Path(f"{path}.before-pyovn")
         self._world = disk_world(tables_for)
 
     @cached_property
@@ -71,6 +73,14 @@ class StoredDatabase:
     def own_schema(self) -> DatabaseSchema:
         return declared_schema(self.schema.name)
 
+    @property
+    def way_back(self) -> str:
+        """The backup and its time, for a message."""
+        if not self.backup.exists():
+            return "a backup from before the conversion"
+        written = time.gmtime(self.backup.stat().st_mtime)
+        return f"{self.backup} of {time.strftime('%Y-%m-%d %H:%M UTC', written)}"
+
     def load(self) -> Database:
         with _reading(self.path), gc_paused():
             contents = decode(self._standalone, str(self.path), members=msgspec.Raw)
@@ -87,7 +97,7 @@ class StoredDatabase:
 
     def back_up(self) -> Path:
         """Write a standalone copy beside the file, and return its path. An earlier backup gets a number."""
-        backup = Path(f"{self.path}.before-pyovn")
+        backup = self.backup
         if backup.exists():
             names = (Path(f"{backup}.{number}") for number in count(1))
             backup.rename(next(name for name in names if not name.exists()))

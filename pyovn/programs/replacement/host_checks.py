@@ -76,8 +76,14 @@ def version_pin(installation: Installation) -> Iterator[Concern]:
 
 def original_controller(installation: Installation) -> Iterator[Concern]:
     node = installation.host
-    northd = northd_release(node.rows(sb.SBGlobal, "options"))
     original = installation.original_release("ovn-controller")
+    try:
+        northd = northd_release(node.rows(sb.SBGlobal, "options"))
+    except CannotCheck:
+        if original < OWN_RELEASE:
+            problem = f"upstream's ovn-controller of OVN {original} stops forwarding if ovn-northd is newer"
+            yield Obstacle(problem, f"if you know that ovn-northd is still of {original}, use --force")
+        raise
     if northd and original < northd:
         problem = f"upstream's ovn-controller is of OVN {original}, which is too old for the logical flows of {northd}"
         yield Obstacle(problem, f"upgrade its package to {northd}, or return the central node to {original} first")
@@ -155,7 +161,7 @@ def datapath(installation: Installation) -> Iterator[Concern]:
     """Only the kernel module keeps devices and connections while one switch stops and the other starts."""
     node = installation.host
     bridges = node.rows(vswitch.Bridge, "name datapath_type")
-    has_module = re.search(r"^ *ovs-system:", node.system.read("/proc/net/dev"), re.MULTILINE)
+    has_module = installation.uses_kernel_module
     outside = sorted(row.name for row in bridges if row.datapath_type == "netdev" or not has_module)
     if outside:
         problem = (

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from itertools import pairwise
@@ -80,6 +81,14 @@ class Installation:
     def _running(self) -> list[Running]:
         return running_in((ovs_paths(os.environ).rundir, ovn_paths(os.environ).rundir))
 
+    @property
+    def is_stopped(self) -> bool:
+        return not self._running
+
+    @property
+    def uses_kernel_module(self) -> bool:
+        return "ovs-system:" in self._system.read("/proc/net/dev").split()
+
     def running(self, program: str) -> list[Running]:
         """The processes of a daemon. For `schemas`, those are the northbound and southbound servers."""
         if program == SCHEMAS:
@@ -90,6 +99,7 @@ class Installation:
     def databases(self) -> list[StoredDatabase]:
         """The northbound and southbound files on this machine."""
         paths = [self.host.database_file(database) for database in SERVERS]
+        paths += _files_in_service_options()
         for server in self.running("ovsdb-server"):
             paths += database_files(server.arguments)
         for file in self.files(SCHEMAS):
@@ -118,6 +128,14 @@ def copy_of(node: Node, module: ModuleType, tables: Iterable[type[Table]]) -> St
     """Some tables of a database, for the code that the daemons use on their replicas."""
     rows = [row for table in tables for row in node.rows(table, " ".join(table.__columns__))]
     return unchecked(module, [Change(type(row), row.uuid, None, row) for row in rows])
+
+
+def _files_in_service_options() -> list[str]:
+    """The database files that the units of Debian or RHEL pass to `ovn-ctl`."""
+    etc = Path(ovn_paths(os.environ).sysconfdir)
+    files = [file for file in (*etc.glob("default/ovn*"), *etc.glob("sysconfig/ovn*")) if file.is_file()]
+    text = "\n".join(file.read_text(errors="replace") for file in files)
+    return re.findall(r"""--db-[ns]b-file=["']?([^\s"'\\]+)""", text)
 
 
 def _long_options(arguments: Sequence[str]) -> Mapping[str, str]:

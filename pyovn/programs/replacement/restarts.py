@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterator
 
 from pyovn.diagnostics.doctor.replaced import SCHEMAS
+from pyovn.programs.replacement.files import State
 from pyovn.programs.replacement.installation import Installation
 from pyovn.programs.replacement.processes import Running
 
@@ -49,6 +50,11 @@ def _script(installation: Installation, project: str, name: str) -> str:
 def _command(installation: Installation, process: Running) -> str:
     ovn_ctl = _script(installation, "ovn", "ovn-ctl")
     ovs_ctl = _script(installation, "openvswitch", "ovs-ctl")
+    if _leaves_own_datapath(installation, process):
+        # Otherwise the eBPF programs would go on forwarding beside upstream's switch, and ignore its flows.
+        by_script = f"{ovs_ctl} restart --no-ovsdb-server{_OWN_OPTIONS}"
+        restart = f"systemctl restart {process.unit}" if process.unit else by_script
+        return f"ovs-appctl -t ovs-vswitchd exit --cleanup && {restart}"
     if process.unit:
         return _with_systemd(process, ovn_ctl)
     commands = {
@@ -61,6 +67,11 @@ def _command(installation: Installation, process: Running) -> str:
     if process.instance in commands:
         return commands[process.instance] + _OWN_OPTIONS
     return f"# restart {process.instance} in the way that it was started"
+
+
+def _leaves_own_datapath(installation: Installation, process: Running) -> bool:
+    is_restored_switch = process.program == "ovs-vswitchd" and installation.state(process.program) is State.ORIGINAL
+    return is_restored_switch and not installation.uses_kernel_module
 
 
 def _with_systemd(process: Running, ovn_ctl: str) -> str:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import fcntl
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 
 from pyovn.diagnostics.doctor.replaced import SCHEMAS
 from pyovn.diagnostics.doctor.system import CannotCheck
 from pyovn.programs.replacement import ReplacementError
-from pyovn.programs.replacement.checks import run_checks
+from pyovn.programs.replacement.checks import conflicts, run_checks
 from pyovn.programs.replacement.contents import schema_for, script_for
 from pyovn.programs.replacement.databases import StoredDatabase, is_older
 from pyovn.programs.replacement.files import State
@@ -55,7 +55,15 @@ def described(installation: Installation, program: str) -> Step:
     return Step(program, paths, installation.state(program), running)
 
 
-def judged(installation: Installation, program: str, *, to_pyovn: bool) -> Step:
+def judged(installation: Installation, programs: Sequence[str], *, to_pyovn: bool) -> list[Step]:
+    replaced = {program for program in ORDER if installation.state(program) is State.REPLACED}
+    afterwards = replaced.union(programs) if to_pyovn else replaced.difference(programs)
+    return [_judged(installation, program, afterwards) for program in programs]
+
+
+def _judged(installation: Installation, program: str, afterwards: Collection[str]) -> Step:
+    """`afterwards` has the programs that are replaced when the command has ended."""
+    to_pyovn = program in afterwards
     step = described(installation, program)
     is_in_place = step.state is (State.REPLACED if to_pyovn else State.ORIGINAL)
     if program == SCHEMAS:
@@ -73,6 +81,7 @@ def judged(installation: Installation, program: str, *, to_pyovn: bool) -> Step:
         return step
     if not is_running:
         run_checks(installation, step, to_pyovn=to_pyovn)
+    step.obstacles = step.obstacles or list(conflicts(installation, program, afterwards))
     if step.obstacles:
         step.verdict = BLOCKED
     else:

@@ -104,7 +104,7 @@ def _run(verb: str, options: Options) -> int:
     programs = steps.chosen(installation, options.operands, to_pyovn=to_pyovn)
 
     if "check" in options:
-        plan = Plan([steps.judged(installation, program, to_pyovn=to_pyovn) for program in programs])
+        plan = Plan(steps.judged(installation, programs, to_pyovn=to_pyovn))
         _print(options, plan, _verdict_lines(plan))
         verdicts = {step.verdict for step in plan.steps}
         if steps.BLOCKED in verdicts:
@@ -113,7 +113,7 @@ def _run(verb: str, options: Options) -> int:
 
     if options.operands:
         with steps.exclusive(installation, programs):
-            plan = Plan([steps.judged(installation, program, to_pyovn=to_pyovn) for program in programs])
+            plan = Plan(steps.judged(installation, programs, to_pyovn=to_pyovn))
             if "force" not in options and any(_is_refused(step, to_pyovn=to_pyovn) for step in plan.steps):
                 _print(options, plan, _verdict_lines(plan))
                 sys.stderr.write(f"pyovn {verb}: nothing was changed; --force overrides the checks\n")
@@ -132,7 +132,7 @@ def _run(verb: str, options: Options) -> int:
 
 
 def _is_refused(step: Step, *, to_pyovn: bool) -> bool:
-    """A running daemon is not replaced unchecked. The way back stays open, because a fault may be its reason."""
+    """A running daemon is not replaced unchecked. On the way back, the checks say which doubts are obstacles."""
     if step.state is (State.REPLACED if to_pyovn else State.ORIGINAL):
         return False
     return bool(step.obstacles or (to_pyovn and step.running and step.not_checked))
