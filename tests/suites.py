@@ -70,12 +70,13 @@ def all_suites(options, commit):
     yield Suite("test-previous", ("test-previous",), modules, (ROOT,))
     for kernel in options.kernels:
         # Only the newest kernel has the timeouts that the oracle needs.
-        scripts = ("module", "ebpf", "oracle") if kernel == options.kernels[-1] else ("module", "ebpf")
-        for script in scripts:
+        oracle = ["oracle"] if kernel == options.kernels[-1] else []
+        for script in ("module", "ebpf", "counters", *oracle):
             yield Suite(
                 f"kernel-{kernel}-{script}",
                 ("system-kernels", f"test-kernel-{kernel}", f"KERNEL_SCRIPTS={script}"),
                 modules,
+                uses_reference=script == "counters",
             )
     yield Suite("test-migration", ("system-kernels", "test-migration"), modules)
     yield Suite("test-uplinks", ("test-uplinks",), modules)

@@ -13,6 +13,7 @@
 #
 # Output and exit status are the command's; 125 means that the guest failed. PATH and PYTHON are passed on.
 # GUEST_CACHE keeps unpacked kernels. GUEST_QEMU has further options for QEMU. GUEST_CONSOLE names a file for the kernel's log.
+# GUEST_PROCESSORS is the number of processors (1). With -c, they take turns.
 set -euo pipefail
 
 cache=${GUEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/guest-kernel}
@@ -28,7 +29,7 @@ while getopts r:w:sct: option; do
     esac
 done
 shift $((OPTIND - 1))
-[ $# -ge 1 ] || { sed -n '2,15s/^# \?//p' "$0" >&2; exit 125; }
+[ $# -ge 1 ] || { sed -n '2,16s/^# \?//p' "$0" >&2; exit 125; }
 wanted=$1 kernel=$cache/$(basename "$1" .deb)
 shift
 work=$(mktemp -d)
@@ -64,7 +65,7 @@ prepare() { # The kernel, and the part of the initial RAM disk that all runs sha
 # The guest's root is a tmpfs, with a small /etc of its own.
 cp -a "$kernel/initrd" "$work/initrd"
 root=$work/initrd/skeleton
-mkdir -p "$root"/{job,proc,sys,dev,run,tmp,root,var/{log,lib,tmp},etc/{pam.d,systemd/system}}
+mkdir -p "$root"/{boot,job,proc,sys,dev,run,tmp,root,var/{log,lib,tmp},etc/{pam.d,systemd/system}}
 chmod 1777 "$root/tmp" "$root/var/tmp"
 ln -s usr/{bin,sbin,lib,lib64} "$root/"
 ln -s /run "$root/var/run"
@@ -74,6 +75,7 @@ done
 echo "127.0.0.1 localhost guest" >"$root/etc/hosts"
 : >"$root/etc/machine-id"
 cp "$kernel/initrd/busybox" "$root/job/"
+cp "$kernel"/boot/config-* "$root/boot/"
 printf '[Unit]\nWants=multi-user.target\n[Service]\nExecStart=/job/main\n' >"$root/etc/systemd/system/job.service"
 for unit in getty.target systemd-logind.service; do ln -s /dev/null "$root/etc/systemd/system/$unit"; done
 
@@ -127,7 +129,7 @@ chmod +x "$work/initrd/init" "$root/job/main"
 (cd "$work/initrd" && find . | cpio --quiet -o -H newc -R 0:0) >"$work/initrd.cpio"
 
 console=${GUEST_CONSOLE:-$work/console}
-timeout --foreground "$limit" qemu-system-x86_64 -accel tcg "${clock[@]}" -cpu Nehalem,+rdrand -smp 1 -m 2560 \
+timeout --foreground "$limit" qemu-system-x86_64 -accel tcg "${clock[@]}" -cpu Nehalem,+rdrand -smp "${GUEST_PROCESSORS:-1}" -m 2560 \
     -nodefaults -nic none -display none -no-reboot -serial "file:$console" "${shares[@]}" \
     -device virtio-serial -chardev stdio,id=output,signal=off -device virtserialport,chardev=output,nr=1 \
     -chardev "file,id=status,path=$work/status" -device virtserialport,chardev=status,nr=2 \

@@ -18,4 +18,8 @@ command -v qemu-system-x86_64 >/dev/null || reason="it needs the module or QEMU"
 tests/kernels/guest.sh "$kernel" || reason="apt does not have the kernel $kernel" skip "$@"
 "$PYTHON" -m compileall -q pyovn
 mkdir -p build/clouds
-exec tests/kernels/guest.sh -c -t 3000 -w "$PWD/build/clouds" -r "$("$PYTHON" -c 'import sys; print(sys.base_prefix)')" -r "$PWD" "$kernel" "$@"
+shared=(-w "$PWD/build/clouds" -r "$("$PYTHON" -c 'import sys; print(sys.base_prefix)')" -r "$PWD")
+[ -z "${PYOVN_REFERENCE:-}" ] || shared+=(-r "$PYOVN_REFERENCE")
+settings=()
+for name in "${!PYOVN_@}"; do settings+=("$name=${!name}"); done
+exec tests/kernels/guest.sh -c -t 3000 "${shared[@]}" "$kernel" env "${settings[@]}" "$@"
