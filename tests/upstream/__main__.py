@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 from random import Random
 
-from tests.upstream import catalog, older, sandbox
+from tests.upstream import catalog, module, older, sandbox
 from tests.upstream.results import EXPECTED, EXPECTED_IN_OLDER, Outcome, Results, expected_failures, is_unexpected
 from tests.upstream.table import table, write_to_manual
 
@@ -60,6 +60,9 @@ def parse(arguments):
         help="an installation of upstream's current OVN, which repeats the failed tests of an older tree "
         "(default: $PYOVN_REFERENCE)",
     )
+    add("--kernel", metavar="VERSION", help="run the kmod/ files in QEMU, under this kernel of Debian's, such as 6.12")
+    # The runner passes this to its copy in QEMU, with the commit that is tested.
+    add("--guest-of", help=argparse.SUPPRESS)
     add("--limit", type=float, default=300, metavar="SECONDS", help="the time limit of a test (default: %(default)s)")
     add(
         "--patience",
@@ -90,10 +93,10 @@ def chosen_cases(options, trees):
     chosen = {}
     for file, numbers in options.files or [(file, ()) for file in catalog.FILES.values()]:
         if older.older_release(trees.ovn):
-            if older.CONTROLLER not in file.programs:
+            if older.CONTROLLER not in file.programs or file.name != file.source:
                 continue
             file = older.with_only_the_controller(file)
-        if reason := trees.lack(file) or sandbox.lack():
+        if reason := trees.lack(file) or sandbox.lack() or (file.suite == catalog.KMOD and module.lack(options.kernel)):
             print(f"{file.name}: skipped, because {reason}")
             continue
         cases = [case for case in catalog.cases(trees, file) if not numbers or case.number in numbers]
@@ -122,7 +125,9 @@ def commit_of(programs):
 def run(cases, options, trees, results, peer=None):
     """Run the tests with pyovn's programs, or with those in the directory `peer`."""
     programs = peer or options.programs
-    commit = commit_of(programs) if cases and not peer else ""
+    commit = options.guest_of or (commit_of(programs) if cases and not peer else "")
+    in_guest = [case for case in cases if options.kernel and case.file.suite == catalog.KMOD]
+    cases = [case for case in cases if case not in in_guest]
     limits = {"limit": options.limit, "patience": options.patience}
     pool = ThreadPoolExecutor(options.jobs)
     try:
@@ -133,6 +138,9 @@ def run(cases, options, trees, results, peer=None):
             print(f"{result.number:5} {result.outcome:9} {result.seconds:5.1f} s  {result.name}", flush=True)
     finally:
         pool.shutdown(wait=False, cancel_futures=True)
+    if in_guest:
+        module.run_in_guest(in_guest, options, commit)
+        results.read()
 
 
 def compare_in_older_tree(cases, options, trees, expected):
@@ -182,6 +190,9 @@ def main(arguments):
     if options.third is not None:
         chosen = {name: third_of(of_file, options.third, expected) for name, of_file in chosen.items()}
     cases = [case for of_file in chosen.values() for case in of_file]
+    if options.guest_of is not None:
+        run(cases, options, trees, results)
+        return 0
     if older.older_release(trees.ovn):
         return compare_in_older_tree(cases, options, trees, expected | expected_failures(EXPECTED_IN_OLDER))
     if not options.report:

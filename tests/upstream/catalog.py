@@ -6,22 +6,33 @@ import re
 from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
+from zlib import crc32
 
 SWITCH = ("ovs-vswitchd",)
 DATABASE = ("ovsdb-server", "ovsdb-tool", "ovsdb-client")
 OVN = ("ovn-northd", "ovn-controller", "ovs-vswitchd")
 SYSTEM = "system-userspace-testsuite"
+KMOD = "system-kmod-testsuite"
+MONITOR_ALL = "monitor-all/"
+"""The prefix under which a sample of a file's tests runs again with `ovn-monitor-all`."""
+MONITOR_ALL_STEP = 16
 
 
 @dataclass(frozen=True)
 class File:
     name: str
+    """The name in the results. A prefix such as `kmod/` marks another way to run upstream's file."""
     project: str
     programs: tuple[str, ...]
     """The programs that are pyovn's. All others are upstream's, which start faster and leave no doubt about
     who failed.
     """
     suite: str = "testsuite"
+
+    @property
+    def source(self):
+        """The name in upstream's tree."""
+        return self.name.rpartition("/")[2]
 
 
 def _files(project, programs, names, suite="testsuite"):
@@ -44,13 +55,18 @@ FILES = {
         *_files("ovs", ("ovs-ofctl", *SWITCH), "ovs-ofctl ofp-actions ofp-print ofp-errors"),
         *_files("ovs", ("ovs-vsctl",), "ovs-vsctl"),
         *_files("ovs", DATABASE, "ovsdb-tool ovsdb-server ovsdb-client ovsdb-monitor ovsdb-lock ovsdb-rbac"),
+        *_files("ovs", ("ovsdb-server",), "daemon"),
         *_files("ovn", ("ovn-nbctl",), "ovn-nbctl"),
+        *_files("ovn", ("ovn-sbctl",), "ovn-sbctl"),
         *_files("ovn", ("ovn-northd",), "ovn-northd"),
         *_files("ovn", ("ovn-controller",), "ovn-controller"),
         *_files("ovn", ("ovn-ic",), "ovn-ic"),
-        *_files("ovn", OVN, "ovn"),
+        *_files("ovn", ("ovn-controller-vtep",), "ovn-controller-vtep"),
+        *_files("ovn", OVN, f"ovn {MONITOR_ALL}ovn"),
         *_files("ovs", SWITCH, "system-traffic", SYSTEM),
         *_files("ovn", OVN, "system-ovn", SYSTEM),
+        *_files("ovs", SWITCH, "kmod/system-traffic kmod/system-interface", KMOD),
+        *_files("ovn", OVN, "kmod/system-ovn kmod/system-ovn-kmod", KMOD),
     )
 }
 
@@ -123,11 +139,18 @@ def cases(trees, file):
     """One variant of each of the file's tests. Different tests with the same title get a count after it."""
     seen = Counter()
     variants = {}
-    for number, full_title in entries(trees.suite(file), file.name):
+    for number, full_title in entries(trees.suite(file), file.source):
         seen[full_title] += 1
         title = VARIANT.sub("", full_title).strip()
         if seen[full_title] > 1:
             title += f" ({seen[full_title]})"
+        if file.name.startswith(MONITOR_ALL) and not _is_in_monitor_all_sample(title, full_title):
+            continue
         preference = sum(setting in full_title for setting in PREFERRED)
         variants.setdefault(title, []).append((-preference, number))
     return [Case(file, min(found)[1], title) for title, found in variants.items()]
+
+
+def _is_in_monitor_all_sample(title, full_title):
+    """The title decides, so that the sample stays the same when upstream adds tests."""
+    return "ovn_monitor_all=yes" in full_title and crc32(title.encode()) % MONITOR_ALL_STEP == 0

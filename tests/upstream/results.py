@@ -18,7 +18,7 @@ class Outcome(StrEnum):
     SKIPPED = "skipped"
     """The test needs something that the machine lacks, or upstream expects it to fail."""
     UNRELATED = "unrelated"
-    """The test started none of pyovn's programs."""
+    """The test started none of pyovn's programs, or it is one of the module's and used another datapath."""
 
     @property
     def is_failure(self):
@@ -46,6 +46,9 @@ class Results:
         self.folder = folder
         self.journal = folder / "results.jsonl"
         self.latest = {}
+        self.read()
+
+    def read(self):
         for line in self.journal.read_text().splitlines() if self.journal.exists() else ():
             fields = json.loads(line)
             self.latest[fields["name"]] = Result(**fields | {"outcome": Outcome(fields["outcome"])})

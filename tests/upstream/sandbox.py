@@ -14,7 +14,8 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
-from tests.upstream import older
+from tests.upstream import module, older
+from tests.upstream.catalog import KMOD
 from tests.upstream.results import Outcome, Result
 
 HOOKS = Path(__file__).with_name("hooks.sh")
@@ -77,14 +78,15 @@ def settings(tree, ovs):
     ).stdout
 
 
-def write_wrappers(scratch, programs, names):
+def write_wrappers(scratch, programs, file):
     """Each wrapper leaves a mark, so that a test that uses only upstream's programs is not counted."""
     (scratch / "bin").mkdir()
-    for name in names:
+    for name in file.programs:
+        script = f"#!/bin/sh\ntrue >>{shlex.quote(str(scratch))}/used\n"
+        if file.suite == KMOD and name == "ovs-vswitchd":
+            script += module.ANNOUNCE_FEATURES
         wrapper = scratch / "bin" / name
-        wrapper.write_text(
-            f'#!/bin/sh\ntrue >>{shlex.quote(str(scratch))}/used\nexec {shlex.quote(str(programs / name))} "$@"\n'
-        )
+        wrapper.write_text(f'{script}exec {shlex.quote(str(programs / name))} "$@"\n')
         wrapper.chmod(0o755)
 
 
@@ -177,7 +179,9 @@ def run(case, trees, programs, logs, *, limit, patience):
     shutil.rmtree(logs, ignore_errors=True)
     with tempfile.TemporaryDirectory(prefix="at", ignore_cleanup_errors=True) as name:
         scratch = Path(name)
-        write_wrappers(scratch, programs, file.programs)
+        write_wrappers(scratch, programs, file)
+        if file.suite == KMOD:
+            module.disable_modprobe(scratch)
         if file.project == "ovn":
             link_netcat(scratch)
         (scratch / "atlocal").write_text(settings(trees.of(file), trees.ovs) + HOOKS.read_text())
@@ -203,6 +207,8 @@ def run(case, trees, programs, logs, *, limit, patience):
             )
         in_time = finish(process, scratch, start + limit, patience)
         outcome = outcome_of(case.number, scratch) if in_time else Outcome.TIMED_OUT
+        if outcome is Outcome.PASSED and file.suite == KMOD and not module.was_used(scratch):
+            outcome = Outcome.UNRELATED
         seconds = round(time.monotonic() - start, 1)
         mismatches = scratch / "mismatches"
         places = mismatches.read_text().splitlines() if mismatches.exists() else []

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests import leftovers
-from tests.upstream import catalog, sandbox
+from tests.upstream import catalog, module, sandbox
 from tests.upstream.__main__ import main
 from tests.upstream.results import Outcome, Results, expected_failures
 from tests.waiting import eventually
@@ -119,6 +119,43 @@ def test_files_without_a_built_tree_are_skipped_with_the_reason(tmp_path, capsys
 
 def test_the_expected_failures_are_in_files_that_run():
     assert {name.partition(":")[0] for name in expected_failures()} <= set(catalog.FILES)
+
+
+KMOD_SUITE = """
+at_help_all="1;system-traffic.at:1;on the module;;
+2;system-traffic.at:5;on eBPF;;
+"
+at_groups_all=
+PATH=${1#*=}:$PATH
+export OVS_LOGDIR=$PWD/suite.dir/$3
+mkdir -p $OVS_LOGDIR
+modprobe no-such-module && ovs-vswitchd && grep -q ct_clear $OVS_LOGDIR/ovs-vswitchd.log || exit
+case $3 in
+1) echo "datapath provider: Linux's openvswitch module";;
+2) echo "datapath provider: eBPF (the kernel has no openvswitch module)";;
+esac >>$OVS_LOGDIR/ovs-vswitchd.log
+echo "  $3: title ok"
+"""
+
+
+def test_a_test_of_the_module_counts_only_if_the_switch_chose_it(command, tmp_path, monkeypatch, capsys):
+    write_files(tmp_path, {"tests/system-kmod-testsuite": KMOD_SUITE})
+    monkeypatch.setattr(module, "load", lambda: False)
+    assert command("kmod/system-traffic.at") == 0
+    assert "skipped, because the openvswitch module" in capsys.readouterr().out
+    monkeypatch.setattr(module, "load", lambda: True)
+    assert command("kmod/system-traffic.at") == 0
+    assert {name: result.outcome for name, result in Results(tmp_path / "results").latest.items()} == {
+        "kmod/system-traffic.at: on the module": Outcome.PASSED,
+        "kmod/system-traffic.at: on eBPF": Outcome.UNRELATED,
+    }
+
+
+def test_a_sample_runs_again_with_monitor_all(tmp_path):
+    index = [f"{n};ovn.at:1;test {n // 2} -- ovn_monitor_all={'yes' if n % 2 else 'no'};;" for n in range(640)]
+    write_files(tmp_path, {"tests/testsuite": "\n".join(index)})
+    sample = catalog.cases(catalog.Trees(tmp_path, tmp_path), catalog.FILES["monitor-all/ovn.at"])
+    assert 10 <= len(sample) <= 30 and all(case.number % 2 for case in sample)
 
 
 OLDER_SUITE = """
