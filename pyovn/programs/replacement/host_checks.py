@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
-from pyovn.catalogue.releases import OWN_RELEASE, northd_release, unsupported_northd
+from pyovn.catalogue.releases import OWN_RELEASE, northd_release, pin_of, unsupported_northd
 from pyovn.controller.rule import cookie_of
 from pyovn.core.listing import counted, some_of
 from pyovn.diagnostics.database.forks import KUBE_OVN, OWN_OPTIONS
@@ -43,16 +43,8 @@ def _northd_version(node: Node) -> str:
     return next((GlobalOptions.northd_internal_version(root.options) for root in roots), "")
 
 
-def _pin(node: Node) -> str:
-    """The key that pins this host to its version of ovn-northd; empty if there is none."""
-    flag = HostIds.ovn_match_northd_version
-    own = f"{flag}-{HostIds.system_id(node.settings)}"
-    key = own if own in node.settings else flag
-    return key if flag({flag: node.settings.get(key, "")}) else ""
-
-
 def _pinned(node: Node, whose: str) -> Obstacle:
-    key = _pin(node)
+    key = pin_of(node.settings)
     problem = f"{key} is set, so {whose} ovn-controller would apply no changes under ovn-northd {_northd_version(node)}"
     return Obstacle(problem, f"ovs-vsctl remove Open_vSwitch . external_ids {key}")
 
@@ -70,7 +62,7 @@ def releases(installation: Installation) -> Iterator[Concern]:
 
 def version_pin(installation: Installation) -> Iterator[Concern]:
     node = installation.host
-    if _pin(node) and _northd_version(node) not in MATCHING_VERSIONS:
+    if pin_of(node.settings) and _northd_version(node) not in MATCHING_VERSIONS:
         yield _pinned(node, "pyovn's")
 
 
@@ -87,7 +79,9 @@ def original_controller(installation: Installation) -> Iterator[Concern]:
     if northd and original < northd:
         problem = f"upstream's ovn-controller is of OVN {original}, which is too old for the logical flows of {northd}"
         yield Obstacle(problem, f"upgrade its package to {northd}, or return the central node to {original} first")
-    elif _pin(node) and not _northd_version(node).startswith(f"{installation.original_version('ovn-controller')}-"):
+    elif pin_of(node.settings) and not _northd_version(node).startswith(
+        f"{installation.original_version('ovn-controller')}-"
+    ):
         yield _pinned(node, "upstream's")
 
 
