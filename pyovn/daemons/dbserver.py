@@ -19,14 +19,13 @@ from pyovn.ovsdb.bulk import LARGE
 from pyovn.ovsdb.data.schema import DatabaseSchema, canonical
 from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.engine.database import Database
-from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.errors import ClusteredFileError, OvsdbError
 from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.ovsdb.serving.configuration import CLUSTERED, RELAY, Configuration, DatabaseConfig
 from pyovn.ovsdb.serving.remotes import PLAIN, RemoteOptions, RemoteSpecError, check_spec, first_text
 from pyovn.ovsdb.serving.server import Server
 from pyovn.ovsdb.serving.source import Backup, Relay, Source
 from pyovn.ovsdb.storage.database_file import DatabaseFile, World, create_file, open_file, write_new
-from pyovn.ovsdb.storage.log import ClusteredFileError
 from pyovn.schemas import server as server_schema
 
 log = logging.getLogger("ovsdb_server")

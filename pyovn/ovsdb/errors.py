@@ -39,6 +39,10 @@ class OvsdbError(Exception):
         return answer
 
 
+class ClusteredFileError(OvsdbError):
+    """The file of a cluster member was given in place of a standalone one."""
+
+
 def error_from_json(answer: dict[str, Any]) -> OvsdbError:
     """The inverse of `OvsdbError.to_json`."""
     return OvsdbError(

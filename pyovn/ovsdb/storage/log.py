@@ -17,7 +17,7 @@ from typing import Any, Protocol
 import msgspec
 
 from pyovn.core.coverage import counter
-from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.errors import ClusteredFileError, OvsdbError
 
 WRITES = counter("ovsdb_log_write")
 SYNCS = counter("ovsdb_log_sync")
@@ -162,10 +162,6 @@ def records(
         check_kind(data, name)
     for body, end in _bodies(data, name):
         yield _json(body, end - len(body), name, members), end
-
-
-class ClusteredFileError(OvsdbError):
-    """The file of a cluster member was given in place of a standalone one."""
 
 
 def check_kind(data: bytes, name: str) -> None:
