@@ -135,7 +135,7 @@ class InstallManual(install_data):
         """Generate the files and add them to `data_files`, with the man pages in the directories that `man`
         searches.
         """
-        from pyovn.programs.manual.__main__ import write
+        from pyovn.manual.__main__ import write
         from pyovn.schemas import FILES, schema_of_file
 
         folder = Path(self.get_finalized_command("build").build_temp) / "manual"

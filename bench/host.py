@@ -38,10 +38,10 @@ from support.changes import CHANGES
 from support.cluster import Shape, cluster, pod
 from support.reference import print_rounds, resident_megabytes, transact
 
+from pyovn.command_io.blocking import BlockingClient, ConnectError
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation
 from pyovn.ovsdb.protocol.wire import operation_to_json
 from pyovn.ovsdb.row import schema_of
-from pyovn.programs.client.blocking import BlockingClient, ConnectError
 from pyovn.schemas import nb, sb, vswitch
 
 OURS = Path(sys.executable).parent

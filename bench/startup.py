@@ -24,8 +24,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from pyovn.command_io.blocking import BlockingClient, ConnectError, connect
 from pyovn.ovsdb.row import schema_of
-from pyovn.programs.client.blocking import BlockingClient, ConnectError, connect
 from pyovn.schemas import nb, sb, vswitch
 
 RUNS = 30

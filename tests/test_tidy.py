@@ -31,16 +31,20 @@ LAYERS = (
     ("diagnostics.checks",), ("diagnostics.explain", "diagnostics.picture"),
     ("diagnostics.policy", "diagnostics.probe"),
     ("diagnostics.map", "diagnostics.observe", "diagnostics.doctor", "diagnostics.history"),
-    ("cli", "diagnostics.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"), ("programs",),
-    ("forwards", "programs.manual", "pytest_plugin"),
+    ("cli", "diagnostics.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"),
+    ("command_io",), ("services",), ("programs",), ("forwards", "manual", "pytest_plugin"),
 )  # fmt: skip
 """The import layers, lowest first. A package may import itself and the packages of earlier rows, but no other package
 of its own row. A subpackage that is not listed belongs to its parent. The one exception: `pyovn.forward` and
 `forwards/modules.py` import moved modules from any row.
 """
-PART_OF = {"vswitch.datapath.ebpf": "vswitch.host", "vswitch.datapath.module": "vswitch.host"}
+PART_OF = {
+    "vswitch.datapath.ebpf": "vswitch.host",
+    "vswitch.datapath.module": "vswitch.host",
+    "replacement": "programs",
+}
 """The userspace parts of the eBPF and kernel module datapaths use the operating system, so they belong to the layer of
-`vswitch.host`.
+`vswitch.host`. `replacement` reads the options of the daemons' entry points, and `pyovn replace` calls it.
 """
 KERNEL_CODE = "pyovn/vswitch/datapath/ebpf/program/"
 
@@ -60,8 +64,8 @@ RUNTIME_ONLY = {
     "fcntl",
 }
 ON_THE_SYSTEM = (
-    "runtime/", "controller/kernel/", "daemons/real/", "lab/real/", "programs/client/", "programs/services/",
-    "programs/replacement/", "vswitch/host/", "vswitch/datapath/ebpf/", "vswitch/datapath/module/",
+    "runtime/", "controller/kernel/", "daemons/real/", "lab/real/", "command_io/", "services/",
+    "replacement/", "vswitch/host/", "vswitch/datapath/ebpf/", "vswitch/datapath/module/",
 )  # fmt: skip
 """The only directories whose modules may import the modules in `RUNTIME_ONLY`."""
 SYSTEM = re.compile(
@@ -72,7 +76,7 @@ SYSTEM = re.compile(
 """Further names that reach files, clocks, random numbers and processes. `logging` is allowed, because the program
 configures it.
 """
-AROUND_THE_MACHINES = (*ON_THE_SYSTEM, "programs/", "pytest_plugin.py")
+AROUND_THE_MACHINES = (*ON_THE_SYSTEM, "programs/", "manual/", "pytest_plugin.py")
 """The directories that may use the names in `SYSTEM` and import each other. A package's `__main__` and the modules in
 `USES_OF_THE_SYSTEM` may use those names too.
 """

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from startup import find_program
 
-from pyovn.programs.client.blocking import CallError
+from pyovn.command_io.blocking import CallError
 from pyovn.schemas import sb
 from support import fleet_network as network
 from support.fleet_site import ROLE, Site, free_port, select, wait_until

@@ -17,10 +17,10 @@ from typing import Any
 
 from startup import find_program, reached
 
+from pyovn.command_io.blocking import BlockingClient
 from pyovn.ovsdb.operation import Operation, Update
 from pyovn.ovsdb.protocol.wire import operation_to_json
 from pyovn.ovsdb.row import schema_of
-from pyovn.programs.client.blocking import BlockingClient
 from pyovn.schemas import nb, sb
 
 TIMEOUT_MS = 600_000

@@ -15,8 +15,8 @@ from typing import Any
 from host import TIMEOUT_MS, Folder, await_file, cpu_s
 from startup import find_program, reached
 
+from pyovn.command_io.blocking import BlockingClient
 from pyovn.ovsdb.row import schema_of
-from pyovn.programs.client.blocking import BlockingClient
 from pyovn.schemas import nb, sb, vswitch
 from support.reference import transact
 

@@ -49,7 +49,7 @@ MODULES = {
     ),
     "pyovn.openflow.session": f"{_MESSAGES}; from pyovn.openflow.message import Experimenter, Port",
     "pyovn.openflow.statistics": _MESSAGES,
-    "pyovn.runtime.blocking": "from pyovn.programs.client.blocking import *",
+    "pyovn.runtime.blocking": "from pyovn.command_io.blocking import *",
     "pyovn.runtime.lab_sockets": "from pyovn.lab.real.lab_sockets import *",
     "pyovn.runtime.netlink": "from pyovn.runtime.linux.netlink import *",
     "pyovn.ovsdb.declare": "from pyovn.ovsdb.row import *",
@@ -75,7 +75,6 @@ _INTO_FOLDERS = {
         "message_text meter_parse table_text tokens value_text wire_text"
     ),
     ("pyovn.openflow", "wire"): "error_numbers fixed_match layout oxm properties",
-    ("pyovn.programs", "client"): "appctl_complete",
 }
 _WITHIN_DIAGNOSTICS = {
     ("reach", "network"): "addresses balancers hosts links ranges",
@@ -129,6 +128,7 @@ MOVED = {
     "pyovn.ovsdb.followed": "pyovn.ovsdb.serving.relay",
     "pyovn.packet.coalesce": "pyovn.packet.gro",
     "pyovn.packet.untold_offload": "pyovn.packet.infer_offload",
+    "pyovn.programs.appctl_complete": "pyovn.command_io.appctl_complete",
     "pyovn.runtime.lab.lab_sockets": "pyovn.lab.real.lab_sockets",
 }
 """The new name of each module that has moved. Importing the old name gives the same module object."""
@@ -144,7 +144,8 @@ MOVED_PACKAGES = {
     "pyovn.edits": "pyovn.query.edits",
     "pyovn.ipsec": "pyovn.vswitch.ipsec",
     "pyovn.kernel_datapath": "pyovn.vswitch.datapath.ebpf.program",
-    "pyovn.manual": "pyovn.programs.manual",
+    "pyovn.programs.client": "pyovn.command_io",
+    **{f"pyovn.programs.{name}": f"pyovn.{name}" for name in ("manual", "replacement", "services")},
     "pyovn.vswitch.userspace": "pyovn.vswitch.datapath.python",
     "pyovn.vswitchd.ebpf": "pyovn.vswitch.datapath.ebpf",
     "pyovn.vswitchd.openvswitch": "pyovn.vswitch.datapath.module",

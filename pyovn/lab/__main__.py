@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 
-from pyovn.programs.client.ending import entry_point
+from pyovn.command_io.ending import entry_point
 from pyovn.programs.subcommands import lab
 from pyovn.programs.subcommands.lab_pages import PAGES
 

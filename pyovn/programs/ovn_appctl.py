@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import sys
 
-from pyovn.programs.client.ending import end, entry_point
-from pyovn.programs.client.environment import environment
+from pyovn.command_io.ending import end, entry_point
+from pyovn.command_io.environment import environment
 from pyovn.programs.ovs_appctl import run
 
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from pyovn import schemas
 from pyovn.cli.options import Option
+from pyovn.command_io.ending import entry_point
 from pyovn.core.machine import NEVER
 from pyovn.daemons import ovn_northd, ovsdb_server_commands
 from pyovn.daemons.dbserver import DatabaseServer
@@ -21,7 +22,6 @@ from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.row import schema_of
 from pyovn.ovsdb.serving.remotes import RemoteSpecError
 from pyovn.ovsdb.serving.server import Server
-from pyovn.programs.client.ending import entry_point
 from pyovn.runtime.io.storage import disk_world
 from pyovn.runtime.process.collector import Collector
 from pyovn.schemas import nb, sb

@@ -9,8 +9,8 @@ import sys
 from pyovn.cli.containers import plugin
 from pyovn.cli.containers.request import MAX_BYTES
 from pyovn.cli.version import version_text
-from pyovn.programs.client.container_host import ThisHost
-from pyovn.programs.client.ending import end, entry_point
+from pyovn.command_io.container_host import ThisHost
+from pyovn.command_io.ending import end, entry_point
 
 
 @entry_point
@@ -27,7 +27,7 @@ def main() -> None:
     if not words or {"-h", "--help"}.intersection(words):
         sys.stdout.write(plugin.USAGE)
         end(0)
-    from pyovn.programs.client import cni_reclaim
+    from pyovn.command_io import cni_reclaim
 
     end(cni_reclaim.run(words, os.environ, host))
 

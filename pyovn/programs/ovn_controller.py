@@ -6,8 +6,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pyovn.command_io.ending import entry_point
 from pyovn.ovsdb.bulk import gc_paused
-from pyovn.programs.client.ending import entry_point
 
 # Collections would take a fifth of the imports' time, and find no garbage.
 with gc_paused():

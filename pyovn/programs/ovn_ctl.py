@@ -13,11 +13,13 @@ from pathlib import Path
 from pyovn.cli.services import ovn, ovs
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovn_defaults, ovs_defaults
+from pyovn.command_io.ending import entry_point
 from pyovn.core.number import whole_number
 from pyovn.core.remote import bracketed
-from pyovn.programs.client.ending import entry_point
-from pyovn.programs.services import commands, invitation_server, invite, keys, renewal, service, standby, systemd
-from pyovn.programs.services.command_line import (
+from pyovn.runtime.io.folders import make_folders
+from pyovn.schemas.vswitch_settings import HostIds
+from pyovn.services import commands, invitation_server, invite, keys, renewal, service, standby, systemd
+from pyovn.services.command_line import (
     check_restart,
     check_start,
     folders,
@@ -27,17 +29,15 @@ from pyovn.programs.services.command_line import (
     stop,
     unknown_command,
 )
-from pyovn.programs.services.commands import ServiceError, say, warn
-from pyovn.programs.services.database_files import check_backup, replace_file
-from pyovn.programs.services.exclusive import exclusive, uninterrupted
-from pyovn.programs.services.invitation import MAX_TOKEN, parse_token
-from pyovn.programs.services.join import Membership, external_id, need_space, redeem, vsctl
-from pyovn.programs.services.plain_text import switch_listener_warnings
-from pyovn.programs.services.remove_host import remove_host
-from pyovn.programs.services.southbound import Database
-from pyovn.programs.services.tunnel_endpoint import LOOPBACK, check_options, check_own, choose_endpoint
-from pyovn.runtime.io.folders import make_folders
-from pyovn.schemas.vswitch_settings import HostIds
+from pyovn.services.commands import ServiceError, say, warn
+from pyovn.services.database_files import check_backup, replace_file
+from pyovn.services.exclusive import exclusive, uninterrupted
+from pyovn.services.invitation import MAX_TOKEN, parse_token
+from pyovn.services.join import Membership, external_id, need_space, redeem, vsctl
+from pyovn.services.plain_text import switch_listener_warnings
+from pyovn.services.remove_host import remove_host
+from pyovn.services.southbound import Database
+from pyovn.services.tunnel_endpoint import LOOPBACK, check_options, check_own, choose_endpoint
 
 NAME = "ovn-ctl"
 

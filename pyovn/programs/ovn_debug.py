@@ -6,7 +6,7 @@ import sys
 from collections.abc import Sequence
 
 from pyovn.cli.ovn_debug import run
-from pyovn.programs.client.ending import entry_point
+from pyovn.command_io.ending import entry_point
 
 
 @entry_point

@@ -7,8 +7,8 @@ import sys
 
 from pyovn.cli.detrace import NAME, run
 from pyovn.cli.version import version_text
-from pyovn.programs.client.ctl import connect
-from pyovn.programs.client.ending import end, entry_point
+from pyovn.command_io.ctl import connect
+from pyovn.command_io.ending import end, entry_point
 
 
 @entry_point

@@ -6,9 +6,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pyovn.command_io.ending import entry_point
 from pyovn.daemons import ovn_northd
 from pyovn.daemons.real.program import Process, Program, run_program
-from pyovn.programs.client.ending import entry_point
 from pyovn.runtime.process.collector import Collector
 
 

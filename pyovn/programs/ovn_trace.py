@@ -8,8 +8,8 @@ import sys
 from pyovn.cli.client import CommandError
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.trace import NAME, parse, run
-from pyovn.programs.client.ctl import connect, open_switch
-from pyovn.programs.client.ending import end, entry_point
+from pyovn.command_io.ctl import connect, open_switch
+from pyovn.command_io.ending import end, entry_point
 
 
 @entry_point
@@ -28,7 +28,7 @@ def main() -> None:
         end(0)
     reach_packages()
     if "detach" in line and "help" not in line:
-        from pyovn.programs.client.trace_service import serve
+        from pyovn.command_io.trace_service import serve
 
         end(serve(line, words, os.environ))
     end(run(words, os.environ, out=sys.stdout, err=sys.stderr, connect=connect, open_switch=open_switch))

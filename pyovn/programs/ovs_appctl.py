@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import sys
 
-from pyovn.programs.client.appctl import AppctlError, ask, default_target, known_options, shown, socket_of
-from pyovn.programs.client.ending import end, entry_point
-from pyovn.programs.client.environment import environment
+from pyovn.command_io.appctl import AppctlError, ask, default_target, known_options, shown, socket_of
+from pyovn.command_io.ending import end, entry_point
+from pyovn.command_io.environment import environment
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ def _run(name: str, arguments: Sequence[str], env: Mapping[str, str]) -> int:
     from pyovn.cli.options import parse_options
 
     if arguments[:1] == ["--complete"]:
-        from pyovn.programs.client.appctl_complete import complete
+        from pyovn.command_io.appctl_complete import complete
 
         sys.stdout.write(complete(name, arguments[1:], env))
         return 0
@@ -94,7 +94,7 @@ def _limit_time(given: str, env: Mapping[str, str]) -> None:
         return
     if not seconds.isdigit() or int(seconds) == 0:
         raise AppctlError(f"value {seconds} on -T or --timeout is invalid")
-    from pyovn.programs.client.blocking import end_after
+    from pyovn.command_io.blocking import end_after
 
     end_after(int(seconds))
 

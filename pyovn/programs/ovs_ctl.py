@@ -14,13 +14,13 @@ from pyovn.cli.services import ovs
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
-from pyovn.programs.client.ending import entry_point
-from pyovn.programs.services import commands, identity, service, standby, systemd
-from pyovn.programs.services.command_line import check_restart, folders, run_command, start, stop, unknown_command
-from pyovn.programs.services.commands import ServiceError, say, warn
-from pyovn.programs.services.exclusive import exclusive, uninterrupted
-from pyovn.programs.services.firewall import enable_protocol
+from pyovn.command_io.ending import entry_point
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
+from pyovn.services import commands, identity, service, standby, systemd
+from pyovn.services.command_line import check_restart, folders, run_command, start, stop, unknown_command
+from pyovn.services.commands import ServiceError, say, warn
+from pyovn.services.exclusive import exclusive, uninterrupted
+from pyovn.services.firewall import enable_protocol
 
 NAME = "ovs-ctl"
 WAIT = f"other_config:{SwitchSettings.flow_restore_wait}"
@@ -144,7 +144,7 @@ class Control:
 
         Errors are only warnings, because a service manager would stop ovs-vswitchd if the start failed.
         """
-        from pyovn.programs.services import saved_flows
+        from pyovn.services import saved_flows
 
         say("Restoring saved flows.")
         problems = saved_flows.restore(self.place.run, self._saved)
@@ -167,7 +167,7 @@ class Control:
 
     def save_flows(self, directory: str = "") -> None:
         """Save the flows of the running ovs-vswitchd."""
-        from pyovn.programs.services import saved_flows
+        from pyovn.services import saved_flows
 
         if not self.switch or not service.pid_of(self.switch):
             raise ServiceError("ovs-vswitchd is not running")

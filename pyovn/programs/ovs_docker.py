@@ -8,9 +8,9 @@ import sys
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.containers import ovs_docker
-from pyovn.programs.client.container_host import ThisHost
-from pyovn.programs.client.ending import entry_point
-from pyovn.programs.services import commands
+from pyovn.command_io.container_host import ThisHost
+from pyovn.command_io.ending import entry_point
+from pyovn.services import commands
 
 
 def namespace_of(container: str) -> str:

@@ -6,7 +6,7 @@ import os
 import sys
 
 from pyovn.cli.version import version_text
-from pyovn.programs.client.ending import end, entry_point
+from pyovn.command_io.ending import end, entry_point
 from pyovn.programs.ovs_appctl import run
 
 NAME = "ovs-dpctl"

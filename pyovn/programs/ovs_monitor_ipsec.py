@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import cache, lru_cache
 
 from pyovn.cli.options import Option
+from pyovn.command_io.ending import entry_point
 from pyovn.core.machine import NEVER
 from pyovn.core.management import IPSEC_PROBLEMS, CommandError
 from pyovn.core.number import whole_number
@@ -15,7 +16,6 @@ from pyovn.daemons.process import ProgramError
 from pyovn.daemons.real.program import Process, Program, run_program
 from pyovn.ovsdb.client.copy import Interest
 from pyovn.ovsdb.store import Store
-from pyovn.programs.client.ending import entry_point
 from pyovn.runtime import pki
 from pyovn.runtime.strongswan import StrongSwan, StrongSwanError
 from pyovn.schemas import vswitch

@@ -10,13 +10,13 @@ from pyovn.cli.ofctl.call import OfctlWorld
 from pyovn.cli.ofctl.options import OfctlOptions
 from pyovn.cli.ofctl.program import NAME, run
 from pyovn.cli.options import CLIENT_TLS, LOGGING
-from pyovn.programs.client.ending import end, entry_point
-from pyovn.programs.client.environment import DIRECTORY, REGULAR, environment, file_kind
+from pyovn.command_io.ending import end, entry_point
+from pyovn.command_io.environment import DIRECTORY, REGULAR, environment, file_kind
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from pyovn.cli.ofctl.client import ByteStream
-    from pyovn.programs.client.ofctl_daemon import OfctlDaemon
+    from pyovn.command_io.ofctl_daemon import OfctlDaemon
 
 
 class _Outside:
@@ -34,14 +34,14 @@ class _Outside:
             from pyovn.cli.packages import reach_packages
 
             reach_packages()
-            from pyovn.programs.client.ofctl_daemon import OfctlDaemon
+            from pyovn.command_io.ofctl_daemon import OfctlDaemon
 
             self._daemon = OfctlDaemon(self._options)
         return self._daemon
 
     def dial(self, switch: str, suffix: str) -> ByteStream:
+        from pyovn.command_io.openflow_client import dial_switch
         from pyovn.core.paths import in_folder, ovs_paths
-        from pyovn.programs.client.openflow_client import dial_switch
 
         rundir = ovs_paths(environment()).rundir
         if switch.startswith("unix:") or ":" not in switch:
@@ -67,7 +67,7 @@ def main() -> None:
         _complain(f"{NAME}: {error}\n")
         end(1)
     if "timeout" in options:
-        from pyovn.programs.client.blocking import end_after
+        from pyovn.command_io.blocking import end_after
 
         end_after(int(options.values["timeout"]))
     world = OfctlWorld(
@@ -98,7 +98,7 @@ def _complain(text: str) -> None:
 
 
 def _now() -> float:
-    from pyovn.programs.client.openflow_client import now
+    from pyovn.command_io.openflow_client import now
 
     return now()
 

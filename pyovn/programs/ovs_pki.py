@@ -9,7 +9,7 @@ from pathlib import Path
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, Options, parse_options
 from pyovn.cli.version import version_text
-from pyovn.programs.client.ending import entry_point
+from pyovn.command_io.ending import entry_point
 from pyovn.runtime import pki
 from pyovn.runtime.pki import PkiError
 

@@ -14,12 +14,12 @@ from contextlib import ExitStack, closing, contextmanager
 from zlib import crc32
 
 from pyovn.cli.version import version_text
+from pyovn.command_io.ending import entry_point
 from pyovn.openflow.text.match_text import parse_match
-from pyovn.programs.client.ending import entry_point
-from pyovn.programs.services import commands
-from pyovn.programs.services.commands import ServiceError
 from pyovn.runtime.linux import netdev
 from pyovn.schemas.vswitch_settings import PortIds
+from pyovn.services import commands
+from pyovn.services.commands import ServiceError
 from pyovn.vswitch.host.devices import open_tap
 
 NAME = "ovs-tcpdump"

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pyovn.cli.vsctl import PROGRAM
-from pyovn.programs.client.ctl import run_as_process
-from pyovn.programs.client.ending import entry_point
+from pyovn.command_io.ctl import run_as_process
+from pyovn.command_io.ending import entry_point
 
 
 @entry_point

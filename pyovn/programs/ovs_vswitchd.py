@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 from pyovn import __version__
 from pyovn.cli.version import OVS_VERSION
-from pyovn.programs.client.ending import entry_point
-from pyovn.programs.replacement import ORIGINAL
+from pyovn.command_io.ending import entry_point
+from pyovn.replacement import ORIGINAL
 
 if TYPE_CHECKING:
     from pyovn.daemons.real.program import Process, Program

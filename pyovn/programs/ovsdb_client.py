@@ -16,6 +16,9 @@ from pyovn.cli.ovsdb_client.job import Asked, ClientConsole, OnNotification
 from pyovn.cli.ovsdb_client.program import NAME, carry_out, command_of, refusal, unsuitable, usage
 from pyovn.cli.ovsdb_client.program import OPTIONS as OWN_OPTIONS
 from pyovn.cli.version import version_text
+from pyovn.command_io.blocking import BlockingClient, CallError, ConnectError, connect, end_after
+from pyovn.command_io.ending import end, entry_point
+from pyovn.command_io.follow import Killed, die_of, follow, pause
 from pyovn.core.paths import default_ovs_db, paths_of
 from pyovn.core.remote import WORD_OF_UNKNOWN
 from pyovn.daemons.link import remotes_of
@@ -23,9 +26,6 @@ from pyovn.daemons.process import ProgramError
 from pyovn.daemons.real import logging as vlog
 from pyovn.daemons.real import replay_options
 from pyovn.daemons.real.program import configure_log, daemon_of
-from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError, connect, end_after
-from pyovn.programs.client.ending import end, entry_point
-from pyovn.programs.client.follow import Killed, die_of, follow, pause
 from pyovn.runtime.io.loop import wall_s
 from pyovn.runtime.io.replay import TapeError
 from pyovn.runtime.io.storage import new_uuid
@@ -33,7 +33,7 @@ from pyovn.runtime.process.daemonize import Daemon, complete, finish, start
 from pyovn.runtime.process.pidfile import DaemonError
 
 if TYPE_CHECKING:
-    from pyovn.programs.client.blocking import Secure
+    from pyovn.command_io.blocking import Secure
 
 OPTIONS = (*OWN_OPTIONS, *replay_options.OPTIONS)
 
@@ -152,14 +152,14 @@ def _become(daemon: Daemon, log: vlog.Log, options: Options, env: Mapping[str, s
 def _connect(remote: str, options: Options) -> BlockingClient:
     secure = None
     if "ssl:" in remote:
-        from pyovn.programs.client.ctl_tls import secure_with
+        from pyovn.command_io.ctl_tls import secure_with
 
         secure = secure_with({option.name: options.last(option.name, "") for option in TLS if option.name in options})
     try:
         taped = replay_options.tape_of(options)
         if taped is None:
             return _first_suitable(remote, options, secure)
-        from pyovn.programs.client.taped_socket import connect_taped
+        from pyovn.command_io.taped_socket import connect_taped
 
         return connect_taped(taped, remote, secure)
     except ConnectError as error:

@@ -9,12 +9,12 @@ from dataclasses import replace as with_fields
 
 from pyovn.cli.options import Option
 from pyovn.cli.version import version_text
+from pyovn.command_io.ending import entry_point
 from pyovn.daemons import ovsdb_server
 from pyovn.daemons.real import replay_options
 from pyovn.daemons.real.program import MANY, Process, Program, run_program, run_until_child_ends
-from pyovn.programs.client.ending import entry_point
-from pyovn.programs.replacement import ORIGINAL
-from pyovn.programs.replacement.clustered import hand_over
+from pyovn.replacement import ORIGINAL
+from pyovn.replacement.clustered import hand_over
 from pyovn.runtime.process.restart_state import Memory
 
 OPTIONS = (

@@ -11,9 +11,9 @@ from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import listing, parse_options
 from pyovn.cli.ovsdb_tool import OPTIONS, PROGRAM, Invocation, run
 from pyovn.cli.version import version_text
+from pyovn.command_io.ending import entry_point
 from pyovn.core import paths
 from pyovn.daemons.real import logging as vlog
-from pyovn.programs.client.ending import entry_point
 from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.io.storage import disk_world
 

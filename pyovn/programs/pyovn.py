@@ -8,7 +8,7 @@ from __future__ import annotations
 import posix
 import sys
 
-from pyovn.programs.client.ending import end, end_if_pipe_is_closed
+from pyovn.command_io.ending import end, end_if_pipe_is_closed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -76,7 +76,7 @@ COMMANDS = {
     ),
     "restore": ("pyovn.programs.subcommands.replace:restore", "put upstream's daemon back after `pyovn replace`"),
     "help": (
-        "pyovn.programs.manual.reader:main",
+        "pyovn.manual.reader:main",
         "print a man page, such as `checks`, `json` or `ovn-nb`; `help topics` lists them",
     ),
 }
@@ -126,7 +126,7 @@ def run(words: Sequence[str]) -> int:
     if words[0] in READING:
         import os
 
-        from pyovn.programs.client.installations import installed_settings
+        from pyovn.command_io.installations import installed_settings
 
         os.environ.update(installed_settings(os.environ))
     module, _, function = COMMANDS[words[0]][0].partition(":")

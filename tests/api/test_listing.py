@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 import pyovn
-from pyovn.programs.manual import management
+from pyovn.manual import management
 from pyovn.programs.pyovn import COMMANDS, run
 from pyovn.runtime.commit import RECORD, commit
 from tests.api.listing import broken, changed, stored

@@ -9,17 +9,17 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.command_io.database_copy import read_database
 from pyovn.diagnostics.network import outside_model as model
 from pyovn.diagnostics.outside.file import parse_outside
 from pyovn.lab import load
 from pyovn.lab.ovn_tools.openflow import BridgeSocket
 from pyovn.packet import slot
 from pyovn.packet.packet import Packet
-from pyovn.programs.client.database_copy import read_database
-from pyovn.programs.services import saved_flows
-from pyovn.programs.services.authorities import Authorities
 from pyovn.runtime.certificates import is_revoked
 from pyovn.schemas import nb, sb
+from pyovn.services import saved_flows
+from pyovn.services.authorities import Authorities
 from pyovn.vswitch.conntrack import entry, record
 from pyovn.vswitch.conntrack.entry import Conntrack
 from pyovn.vswitch.conntrack.table import ESTABLISHED, track

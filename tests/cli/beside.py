@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pyovn.cli.client import ServerError, Target
 from pyovn.cli.ctl.session import run
+from pyovn.command_io.ctl import open_switch
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import schema_of, tables_of
-from pyovn.programs.client.ctl import open_switch
 from pyovn.schemas import ic_nb, ic_sb, nb, sb, vswitch, vtep
 
 if TYPE_CHECKING:

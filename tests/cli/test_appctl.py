@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from pyovn.cli.version import version_text
-from pyovn.programs.client.appctl import shown
+from pyovn.command_io.appctl import shown
 from tests.runtime.processes import Place
 
 

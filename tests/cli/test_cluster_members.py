@@ -8,7 +8,7 @@ from contextlib import ExitStack, closing, nullcontext, suppress
 import pytest
 
 from pyovn.cli.client import Target, Unreachable
-from pyovn.programs.client import ctl_client
+from pyovn.command_io import ctl_client
 
 LEADER = (True, True)
 FOLLOWER = (False, True)

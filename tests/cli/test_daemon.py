@@ -15,8 +15,8 @@ import pytest
 
 from pyovn.cli.nbctl import PROGRAM
 from pyovn.cli.vsctl import PROGRAM as VSCTL
-from pyovn.programs.client.ctl import concerns
-from pyovn.programs.client.ctl_daemon import run, without_socket
+from pyovn.command_io.ctl import concerns
+from pyovn.command_io.ctl_daemon import run, without_socket
 from tests.runtime.processes import Place
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -124,15 +124,13 @@ def test_the_cni_plugin_starts_without_the_slow_parts_of_the_standard_library() 
 
 
 def test_database_commands_start_without_the_slow_parts_of_the_standard_library() -> None:
-    names = (
-        "programs.ovn_nbctl programs.ovs_vsctl programs.client.ctl_client cli.ctl.session cli.ctl.database cli.ctl.show"
-    )
+    names = "programs.ovn_nbctl programs.ovs_vsctl command_io.ctl_client cli.ctl.session cli.ctl.database cli.ctl.show"
     names += (
         " schemas.vswitch_settings schemas.nb_settings cli.nbctl.port packet.address_list programs.ovs_ofctl "
         "cli.ofctl.dump"
     )
     code = f"import sys; sys.path.append({str(ROOT)!r}); import {', '.join(f'pyovn.{name}' for name in names.split())}"
-    code += "; pyovn.programs.client.ctl_client.limit(100); print(*sys.modules)"
+    code += "; pyovn.command_io.ctl_client.limit(100); print(*sys.modules)"
     loaded = set(
         subprocess.run(
             [sys.executable, "-I", "-S", "-c", code], capture_output=True, text=True, check=True

@@ -7,10 +7,10 @@ import pytest
 from pyovn.cli.ctl.rows import Row, Rows
 from pyovn.cli.ctl.schema import Schema
 from pyovn.cli.sbctl.rules import Rules, rules_of
+from pyovn.command_io.ctl import open_switch
 from pyovn.openflow.action import Resubmit
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import FlowStats
-from pyovn.programs.client.ctl import open_switch
 from tests.cli.beside import Bench
 
 COOKIE = 0x12345678

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
+from pyovn.command_io.blocking import BlockingClient, connect
 from pyovn.ovsdb.row import schema_of
-from pyovn.programs.client.blocking import BlockingClient, connect
 from pyovn.schemas import nb, sb
 from tests.runtime.processes import Place
 

@@ -14,8 +14,8 @@ from typing import IO
 
 import pytest
 
+from pyovn.command_io.blocking import CallError, connect
 from pyovn.ovsdb.row import schema_of
-from pyovn.programs.client.blocking import CallError, connect
 from pyovn.schemas import nb
 from tests.ovsdb.reference import program
 from tests.runtime.processes import Place, command

@@ -14,8 +14,8 @@ import ovs.db.idl
 import ovs.poller
 import pytest
 
+from pyovn.command_io.blocking import BlockingClient, CallError, ConnectError, connect
 from pyovn.ovsdb.row import schema_of
-from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError, connect
 from pyovn.schemas import nb, vswitch
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S

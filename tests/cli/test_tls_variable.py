@@ -8,9 +8,9 @@ import pytest
 
 from pyovn.cli.client import Target, Unreachable
 from pyovn.cli.why import ask
-from pyovn.programs.client import ctl_client
-from pyovn.programs.client.blocking import BlockingClient
-from pyovn.programs.client.ctl import connect
+from pyovn.command_io import ctl_client
+from pyovn.command_io.blocking import BlockingClient
+from pyovn.command_io.ctl import connect
 
 QUESTION = ["--no-hosts", "--nb=ssl:127.0.0.1:1", "vm1", "vm2"]
 

@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from pyovn.cli.trace import default_remote, parse, run
-from pyovn.programs.client.blocking import CallError, connect
-from pyovn.programs.client.trace_service import serve
+from pyovn.command_io.blocking import CallError, connect
+from pyovn.command_io.trace_service import serve
 from tests.diagnostics.trace.recorded import Recorded
 from tests.waiting import eventually
 

@@ -8,7 +8,7 @@ import pytest
 
 from pyovn.cli.ctl.session import run
 from pyovn.cli.nbctl import PROGRAM
-from pyovn.programs.client.ctl import connect
+from pyovn.command_io.ctl import connect
 from pyovn.programs.subcommands import undo
 from tests.runtime.processes import Place
 

@@ -11,8 +11,8 @@ from pyovn.cli import without_effect
 from pyovn.cli.services import ovn, ovs
 from pyovn.cli.services.settings import Folders, ovn_defaults, ovs_defaults, parse
 from pyovn.daemons.real.program import help_text, shared_options
-from pyovn.programs.manual import compatibility
-from pyovn.programs.manual.programs import DAEMONS
+from pyovn.manual import compatibility
+from pyovn.manual.programs import DAEMONS
 from tests.runtime.processes import Place
 
 PLACE = Folders("/run/x", "/var/x", "/log/x", "/etc/x")

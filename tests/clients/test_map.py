@@ -9,7 +9,7 @@ from urllib.request import urlopen
 
 import pytest
 
-from pyovn.programs.client import blocking
+from pyovn.command_io import blocking
 from tests.diagnostics.map.browser import PROGRAM, Page
 from tests.diagnostics.map.tenants import northbound, southbound, visit
 from tests.diagnostics.why.test_processes import Central

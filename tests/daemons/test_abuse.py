@@ -16,9 +16,9 @@ from typing import Any
 
 import pytest
 
+from pyovn.command_io.blocking import BlockingClient, connect
 from pyovn.ovsdb.row import schema_of
 from pyovn.ovsdb.serving.session import LARGEST_REQUEST
-from pyovn.programs.client.blocking import BlockingClient, connect
 from pyovn.schemas import nb
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S

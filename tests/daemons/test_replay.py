@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 
+from pyovn.command_io.blocking import CallError, connect
 from pyovn.ovsdb.row import schema_of
 from pyovn.ovsdb.storage.log import decode
-from pyovn.programs.client.blocking import CallError, connect
 from pyovn.runtime.io.replay import FILE, Player, Recorder, TapeError
 from pyovn.runtime.io.storage import new_uuid
 from pyovn.schemas import nb

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.command_io.blocking import BlockingClient, CallError, connect
 from pyovn.core.machine import Close, Opened
 from pyovn.core.management import CommandError, Commands, Later
 from pyovn.daemons.real.unixctl import ControlServer, serve_commands, socket_file
 from pyovn.ovsdb.protocol.jsonrpc import Framer, messages
-from pyovn.programs.client.blocking import BlockingClient, CallError, connect
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from tests.waiting import PATIENCE_S

@@ -8,10 +8,10 @@ from fnmatch import filter as matching
 import yaml
 
 from pyovn.controller import stopwatches as of_agent
+from pyovn.manual import alerts
+from pyovn.manual.counters import COUNTERS, MISSING_COUNTERS, MISSING_STOPWATCHES, STOPWATCHES
+from pyovn.manual.page import Entry
 from pyovn.northd import stopwatches as of_compiler
-from pyovn.programs.manual import alerts
-from pyovn.programs.manual.counters import COUNTERS, MISSING_COUNTERS, MISSING_STOPWATCHES, STOPWATCHES
-from pyovn.programs.manual.page import Entry
 from tests.docs.pages import ROOT
 
 

@@ -7,6 +7,7 @@ import sys
 from contextlib import closing
 from pathlib import Path
 
+from pyovn.command_io.blocking import connect
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import (
     OF15,
@@ -20,7 +21,6 @@ from pyovn.openflow.message import (
 )
 from pyovn.openflow.message_codec import decode, encode
 from pyovn.ovsdb.row import schema_of
-from pyovn.programs.client.blocking import connect
 from pyovn.schemas import nb, sb, vswitch
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually

@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 KILLED_AT = """
 import os, sys
-from pyovn.programs.client.container_host import ThisHost
+from pyovn.command_io.container_host import ThisHost
 from tests.cli.containers.hosts import Faulty, Killed, cni
 try:
     print(cni(Faulty(ThisHost(os.environ), int(sys.argv[1]), "killed"), "ADD", sys.argv[2], os.environ, timeout=int(sys.argv[3])))

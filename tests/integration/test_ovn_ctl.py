@@ -14,9 +14,9 @@ import pytest
 from pyovn.cli.services.units import options_in, with_options
 from pyovn.ovsdb.row import schema_of
 from pyovn.programs import ovn_ctl, ovs_ctl
-from pyovn.programs.services import database_files, service, systemd
-from pyovn.programs.services.commands import ServiceError
 from pyovn.schemas import nb, sb, vswitch
+from pyovn.services import database_files, service, systemd
+from pyovn.services.commands import ServiceError
 from tests.integration.needs import OVSDB_SERVER
 from tests.integration.test_redundancy import faults
 from tests.runtime.processes import Place

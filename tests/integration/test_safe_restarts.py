@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from pyovn.programs import ovs_ctl
-from pyovn.programs.services import service
+from pyovn.services import service
 from tests.integration.test_ctl_commands import Machine
 from tests.integration.test_ovn_ctl import member
 from tests.integration.test_saved_flows import DUMMY, Host

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from pyovn.programs.services import saved_flows
+from pyovn.services import saved_flows
 from tests.integration.needs import DEBIAN, OPEN_VSWITCH
 from tests.integration.test_ctl_commands import Machine
 from tests.waiting import PATIENCE_S, eventually

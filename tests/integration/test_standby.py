@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from pyovn.programs.client.blocking import BlockingClient, connect
+from pyovn.command_io.blocking import BlockingClient, connect
 from tests.cli.test_northd import place, rows_of, start, tell
 from tests.waiting import PATIENCE_S
 

@@ -15,8 +15,8 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.command_io.remote_prompt import RemotePrompt
 from pyovn.core.lab_files import PID_FILE, PROMPT_SOCKET
-from pyovn.programs.client.remote_prompt import RemotePrompt
 from pyovn.programs.subcommands.lab import main
 from pyovn.runtime.io.unixsocket import connect_unix
 from tests.waiting import PATIENCE_S, eventually

@@ -8,7 +8,7 @@ from contextlib import closing
 
 import pytest
 
-from pyovn.programs.client.blocking import connect
+from pyovn.command_io.blocking import connect
 from tests.older.record import FLOWS
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually

@@ -9,7 +9,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError, connect
+from pyovn.command_io.blocking import BlockingClient, CallError, ConnectError, connect
 
 
 def ends() -> tuple[BlockingClient, socket.socket]:

@@ -8,8 +8,8 @@ import pytest
 
 from pyovn import __version__
 from pyovn.lab import load
-from pyovn.programs.manual import json_keys, reader, topics
-from pyovn.programs.manual.page import Entry, Heading
+from pyovn.manual import json_keys, reader, topics
+from pyovn.manual.page import Entry, Heading
 from pyovn.programs.pyovn import run
 from tests.docs.pages import PAGES as MANUAL
 from tests.docs.pages import ROOT

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from pyovn.cli.tls_variable import tls_words
-from pyovn.programs.client.installations import installed_settings
+from pyovn.command_io.installations import installed_settings
 
 KOLLA = {
     "etc/kolla/neutron-server/ml2_conf.ini": (
@@ -51,7 +51,7 @@ def test_choice_of_the_user_is_kept(tmp_path, variable):
 def test_command_connects_to_the_databases_that_were_found(tmp_path, command):
     program = f"""
 from pyovn.programs import pyovn
-from pyovn.programs.client import installations
+from pyovn.command_io import installations
 installations.installed_settings = lambda env: {{"OVN_RUNDIR": "{tmp_path}/found"}}
 pyovn.run({command.split()})
 """

@@ -14,9 +14,9 @@ from typing import get_type_hints
 
 import pytest
 
-from pyovn.programs.services import invitation
-from pyovn.programs.services.commands import ServiceError
-from pyovn.programs.services.invitation import (
+from pyovn.services import invitation
+from pyovn.services.commands import ServiceError
+from pyovn.services.invitation import (
     HOST_NAME,
     MAX_MESSAGE,
     MAX_TOKEN,
@@ -30,7 +30,7 @@ from pyovn.programs.services.invitation import (
     parse_token,
     receive,
 )
-from pyovn.programs.services.open_invitations import Invitation
+from pyovn.services.open_invitations import Invitation
 
 CASES = int(os.environ.get("PYOVN_FUZZ_CASES", "1000"))
 TOKEN = Token("host1", "192.0.2.1", 6649, "ab" * 32, "secret")

@@ -14,11 +14,11 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.programs.services.commands import ServiceError
-from pyovn.programs.services.invitation import Application, Refusal, Token, format_token, parse_token
-from pyovn.programs.services.join import apply, redeem
-from pyovn.programs.services.open_invitations import UNKNOWN
 from pyovn.runtime import pki
+from pyovn.services.commands import ServiceError
+from pyovn.services.invitation import Application, Refusal, Token, format_token, parse_token
+from pyovn.services.join import apply, redeem
+from pyovn.services.open_invitations import UNKNOWN
 from tests.docs.pages import blocks
 from tests.runtime.central import Central, running_central
 from tests.runtime.processes import command

@@ -4,7 +4,7 @@ import pytest
 
 from pyovn.cli.services.units import options_in
 from pyovn.programs import ovn_ctl
-from pyovn.programs.services import commands, service, systemd
+from pyovn.services import commands, service, systemd
 
 OLD = "--ovn-controller-system-id=old"
 NEW = "--ovn-controller-system-id=new"

@@ -9,9 +9,9 @@ from html.parser import HTMLParser
 
 import pytest
 
-from pyovn.programs.manual import groff, html, management
-from pyovn.programs.manual.__main__ import pages
-from pyovn.programs.manual.page import REFERENCE, Entry, Example, Heading, Page, Paragraph
+from pyovn.manual import groff, html, management
+from pyovn.manual.__main__ import pages
+from pyovn.manual.page import REFERENCE, Entry, Example, Heading, Page, Paragraph
 from tests.runtime.processes import Place
 
 PAGES = {f"{page.name}({page.section})": page for page in pages()}

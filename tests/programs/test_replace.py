@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.command_io.local_system import LocalSystem
 from pyovn.diagnostics.doctor import replaced
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.ovsdb.storage.log import encode
-from pyovn.programs.client.local_system import LocalSystem
-from pyovn.programs.replacement.files import InstalledFile, State
 from pyovn.programs.subcommands import replace as commands
+from pyovn.replacement.files import InstalledFile, State
 from pyovn.schemas import schema_of_file
 
 BIN = Path(sys.executable).parent

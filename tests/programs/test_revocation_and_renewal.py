@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from pyovn.core.tls_settings import TlsSettings
-from pyovn.programs.services import join
-from pyovn.programs.services.join import Membership, redeem
 from pyovn.runtime import pki
 from pyovn.runtime.certificates import Certificate, read_certificate
 from pyovn.runtime.io.tls import Tls
+from pyovn.services import join
+from pyovn.services.join import Membership, redeem
 from tests.runtime.central import Central, is_served, running_central
 
 pytestmark = [

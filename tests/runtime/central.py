@@ -9,9 +9,9 @@ from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from unittest.mock import patch
 
 from pyovn.programs import ovn_ctl
-from pyovn.programs.services.authorities import Authorities
-from pyovn.programs.services.invitation import parse_token
-from pyovn.programs.services.open_invitations import Invitations
+from pyovn.services.authorities import Authorities
+from pyovn.services.invitation import parse_token
+from pyovn.services.open_invitations import Invitations
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S
 

@@ -15,8 +15,8 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from pyovn.programs.client.appctl import AppctlError, socket_of
-from pyovn.programs.client.blocking import ConnectError, connect
+from pyovn.command_io.appctl import AppctlError, socket_of
+from pyovn.command_io.blocking import ConnectError, connect
 from tests.leftovers import Processes
 from tests.waiting import PATIENCE_S
 

@@ -6,7 +6,7 @@ import os
 import sys
 
 from pyovn.cli.doctor import run
-from pyovn.programs.client.local_system import LocalSystem
+from pyovn.command_io.local_system import LocalSystem
 
 
 def main(words: list[str]) -> int:

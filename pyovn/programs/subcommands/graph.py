@@ -10,11 +10,11 @@ from pyovn.cli.getopt import OptionError
 from pyovn.cli.graph import NAME, OPTIONS, PARTS, all_zones, drawn, rendered, wanted_part
 from pyovn.cli.options import COMMON, TLS, Options, parse_options
 from pyovn.cli.tls_variable import tls_words
+from pyovn.command_io.database_copy import CopyError, fetch, is_remote, only
 from pyovn.core.paths import default_nb_db, default_sb_db
 from pyovn.core.tls_settings import settings_from
 from pyovn.daemons.real.program import shown
 from pyovn.northd.problems.finder import SB_TABLES
-from pyovn.programs.client.database_copy import CopyError, fetch, is_remote, only
 from pyovn.programs.subcommands.why import question_run
 from pyovn.runtime.io.tls import Tls
 from pyovn.schemas import nb, sb

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import partial
 
 from pyovn.cli import inspection
-from pyovn.programs.client.ctl import run_here
+from pyovn.command_io.ctl import run_here
 from pyovn.programs.subcommands.why import ThisHost, question_run
 
 INTERRUPTED = 130

@@ -9,7 +9,7 @@ import math
 
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Options
-from pyovn.programs.client.remote_prompt import LabGone, RemotePrompt
+from pyovn.command_io.remote_prompt import LabGone, RemotePrompt
 from pyovn.programs.subcommands.lab_lines import read_lines
 from pyovn.programs.subcommands.lab_terminal import refuse
 

@@ -9,6 +9,7 @@ from pyovn.cli.client import CommandError
 from pyovn.cli.copies import rows_without_flows
 from pyovn.cli.options import Options
 from pyovn.cli.why.invocation import QuestionRun
+from pyovn.command_io.ctl import connect
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.database.forks import fork_of
@@ -16,7 +17,6 @@ from pyovn.diagnostics.database.versions import newer_release_in
 from pyovn.lab.cloud_copy.importing import copy_cloud
 from pyovn.lab.cloud_copy.network import CloudCopy
 from pyovn.lab.mistake import Mistake
-from pyovn.programs.client.ctl import connect
 from pyovn.programs.subcommands.lab_terminal import progress
 from pyovn.programs.subcommands.why import ThisHost
 

@@ -10,6 +10,7 @@ import threading
 from functools import partial
 from types import ModuleType
 
+from pyovn.command_io.database_copy import database_from
 from pyovn.core.paths import ovs_paths
 from pyovn.daemons.link import Service, listen_on
 from pyovn.diagnostics.map.metrics import metrics
@@ -17,7 +18,6 @@ from pyovn.diagnostics.map.site import Site
 from pyovn.diagnostics.map.view import View
 from pyovn.lab.cloud import Cloud
 from pyovn.ovsdb.store import Store
-from pyovn.programs.client.database_copy import database_from
 from pyovn.programs.subcommands.map import LOOPBACK, Questions
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network

@@ -23,6 +23,11 @@ from pyovn.cli.why.remedy import with_tested_fix
 from pyovn.cli.why.servers import fetch_through
 from pyovn.cli.why.text import answer_sections
 from pyovn.cli.zones import ZoneNetwork
+from pyovn.command_io.ctl import connect
+from pyovn.command_io.ctl_client import time_of_day
+from pyovn.command_io.database_copy import CopyError, is_remote, only
+from pyovn.command_io.file_records import FileRecords
+from pyovn.command_io.sources import open_file
 from pyovn.core.paths import default_nb_db, default_ovs_db, default_sb_db, ovs_paths
 from pyovn.core.remote import RemoteError, format_address
 from pyovn.core.tls_settings import settings_from
@@ -46,11 +51,6 @@ from pyovn.ovsdb.client.copy import Interest
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.row import Table
 from pyovn.ovsdb.store import Store
-from pyovn.programs.client.ctl import connect
-from pyovn.programs.client.ctl_client import time_of_day
-from pyovn.programs.client.database_copy import CopyError, is_remote, only
-from pyovn.programs.client.file_records import FileRecords
-from pyovn.programs.client.sources import open_file
 from pyovn.programs.subcommands.why import question_run
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network

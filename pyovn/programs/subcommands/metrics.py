@@ -13,6 +13,7 @@ from ipaddress import ip_address
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.metrics import LOOPBACK, NAME, OF_THE_NODE, OPTIONS, PORT, USAGE
 from pyovn.cli.options import Options, parse_options
+from pyovn.command_io.local_system import LocalSystem
 from pyovn.core.management import Later
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
@@ -23,7 +24,6 @@ from pyovn.diagnostics.doctor.node import Node, local_node
 from pyovn.diagnostics.doctor.system import CannotCheck, OutOfTime
 from pyovn.diagnostics.monitoring.collectors import collect
 from pyovn.diagnostics.monitoring.exporter import Exporter
-from pyovn.programs.client.local_system import LocalSystem
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.tls import Tls

@@ -10,9 +10,9 @@ from functools import partial
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.observe import INTERVAL_S, USAGE, WRONG, Observation, ObserveHost
-from pyovn.programs.client.appctl import AppctlError, socket_of
-from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError, connect
-from pyovn.programs.client.polling import now, run_until_ended, sleep, time_of_day
+from pyovn.command_io.appctl import AppctlError, socket_of
+from pyovn.command_io.blocking import BlockingClient, CallError, ConnectError, connect
+from pyovn.command_io.polling import now, run_until_ended, sleep, time_of_day
 
 PATIENCE_S = 5.0
 RECHECK_S = 0.01

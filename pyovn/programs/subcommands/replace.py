@@ -15,10 +15,10 @@ from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
 from pyovn.diagnostics.doctor.replaced import PREFIXES
 from pyovn.diagnostics.doctor.system import CannotCheck
-from pyovn.programs.replacement import ReplacementError, steps
-from pyovn.programs.replacement.files import State
-from pyovn.programs.replacement.installation import Installation
-from pyovn.programs.replacement.results import Plan, Step
+from pyovn.replacement import ReplacementError, steps
+from pyovn.replacement.files import State
+from pyovn.replacement.installation import Installation
+from pyovn.replacement.results import Plan, Step
 
 _SHARED_USAGE = """
 PROGRAM is ovn-controller, ovs-vswitchd, ovsdb-server, ovn-northd or schemas. The last means the northbound and

@@ -10,10 +10,10 @@ from pyovn.cli.client import CommandError
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.why.host_access import HostAccess
 from pyovn.cli.why.invocation import QuestionRun
+from pyovn.command_io import blocking, compiler
+from pyovn.command_io.ctl import connect, read_file
+from pyovn.command_io.ctl_client import time_of_day
 from pyovn.core.printable import printable
-from pyovn.programs.client import blocking, compiler
-from pyovn.programs.client.ctl import connect, read_file
-from pyovn.programs.client.ctl_client import time_of_day
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -43,8 +43,8 @@ class ThisHost(HostAccess):
         return read_file(name)
 
     def open_file(self, schema: ModuleType, name: str) -> tuple[Local, Copy]:
-        from pyovn.programs.client.file_records import CopyError, FileRecords
-        from pyovn.programs.client.sources import open_file
+        from pyovn.command_io.file_records import CopyError, FileRecords
+        from pyovn.command_io.sources import open_file
 
         try:
             return open_file(schema, FileRecords(name))
@@ -52,7 +52,7 @@ class ThisHost(HostAccess):
             raise CommandError(str(error)) from None
 
     def records(self, database: str, name: str) -> tuple[Database, Contents]:
-        from pyovn.programs.client.database_copy import CopyError, read_records
+        from pyovn.command_io.database_copy import CopyError, read_records
 
         try:
             return read_records(database, name)
@@ -61,13 +61,13 @@ class ThisHost(HostAccess):
 
     def is_bundle(self, name: str) -> bool:
         reach_packages()
-        from pyovn.programs.client.archives import is_bundle
+        from pyovn.command_io.archives import is_bundle
 
         return is_bundle(name)
 
     def sources(self, schema: ModuleType, name: str, note: Callable[[str], None]) -> list[Source]:
-        from pyovn.programs.client.file_records import CopyError
-        from pyovn.programs.client.sources import sources_in
+        from pyovn.command_io.file_records import CopyError
+        from pyovn.command_io.sources import sources_in
 
         try:
             return sources_in(schema, name, note, self.progress)
@@ -80,7 +80,7 @@ class ThisHost(HostAccess):
 
     def system(self) -> System:
         reach_packages()
-        from pyovn.programs.client.local_system import LocalSystem
+        from pyovn.command_io.local_system import LocalSystem
 
         return LocalSystem(DAEMON_TIMEOUT_S)
 

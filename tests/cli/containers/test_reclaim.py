@@ -7,7 +7,7 @@ from itertools import count
 
 import pytest
 
-from pyovn.programs.client import cni_reclaim
+from pyovn.command_io import cni_reclaim
 from tests.cli.containers.hosts import Faulty, addresses, cni, is_change, network, reaches, remains, remote, vanish
 
 pytestmark = pytest.mark.long

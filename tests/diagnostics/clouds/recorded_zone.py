@@ -10,7 +10,7 @@ from typing import NamedTuple
 from pyovn.cli.copies import scratch
 from pyovn.cli.why import ask
 from pyovn.cli.why.host_access import HostAccess
-from pyovn.programs.client.database_copy import read_database
+from pyovn.command_io.database_copy import read_database
 from pyovn.schemas import nb
 from tests.clouds.answers import refuse
 

@@ -7,7 +7,7 @@ import pytest
 
 from pyovn.cli.client import ServerError
 from pyovn.cli.copies import ReadOnlyClient
-from pyovn.programs.client import ctl
+from pyovn.command_io import ctl
 from pyovn.programs.subcommands import doctor, graph, inspection, why
 from pyovn.schemas import nb, sb
 from tests.diagnostics.zones.cluster import Cloud, store

@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.command_io import local_system
+from pyovn.command_io.local_system import LocalSystem
 from pyovn.core.machine import Closed
 from pyovn.core.management import Later
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, OutOfTime
 from pyovn.diagnostics.monitoring.collectors import collect
 from pyovn.diagnostics.monitoring.exporter import Exporter
-from pyovn.programs.client import local_system
-from pyovn.programs.client.local_system import LocalSystem
 from pyovn.programs.subcommands import metrics
 from pyovn.programs.subcommands.metrics import main
 from pyovn.runtime.certificates import read_certificate

@@ -5,6 +5,7 @@ import os
 
 import pytest
 
+from pyovn.command_io.local_system import LocalSystem
 from pyovn.diagnostics.doctor import port_config, ports, tunnel_probes
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.probes import path_mtus
@@ -12,7 +13,6 @@ from pyovn.diagnostics.doctor.report import result_of
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Exit
 from pyovn.lab.ovn_tools.doctor import NodeSystem
 from pyovn.packet.address import parse_mac
-from pyovn.programs.client.local_system import LocalSystem
 from tests.diagnostics.doctor.test_kubernetes_node import node_with
 from tests.diagnostics.doctor.test_report import DEVICES, LabSystem, run
 from tests.diagnostics.why.small_network import in_lab

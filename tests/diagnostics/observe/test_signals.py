@@ -88,7 +88,7 @@ def test_observe_finishes_its_clean_up_despite_a_second_signal(start, switch, nu
 
 
 def test_observe_ends_although_the_switch_accepts_no_more_connections(start, switch):
-    process = start("observe", before="from pyovn.programs.client import polling; polling.CLEAN_UP_S = 1")
+    process = start("observe", before="from pyovn.command_io import polling; polling.CLEAN_UP_S = 1")
     with switch.asked("observe/read"), socket.socket(socket.AF_UNIX) as waiting:
         waiting.connect(switch.listener.getsockname())
         process.send_signal(signal.SIGINT)

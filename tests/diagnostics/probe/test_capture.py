@@ -6,6 +6,7 @@ from contextlib import closing
 
 import pytest
 
+from pyovn.command_io.local_system import LocalSystem
 from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.system import CannotCheck
 from pyovn.diagnostics.network.addresses import address_of
@@ -13,7 +14,6 @@ from pyovn.diagnostics.probe.host import Watched
 from pyovn.diagnostics.probe.packets import DnsQuery, NeighborQuery, Ping, Syn
 from pyovn.diagnostics.probe.session import patterns_for, sighting_of
 from pyovn.packet.address import parse_mac
-from pyovn.programs.client.local_system import LocalSystem
 from tests.waiting import eventually
 
 MAC = "02:00:00:00:00:fe"

@@ -16,6 +16,7 @@ from pathlib import Path
 
 from msgspec.structs import force_setattr
 
+from pyovn.command_io.database_copy import read_database
 from pyovn.diagnostics.endpoints.groups import find_groups
 from pyovn.diagnostics.explain.survey import SurveyTerms, survey
 from pyovn.diagnostics.reach.space import subtract
@@ -23,7 +24,6 @@ from pyovn.logical.tables import LONGEST
 from pyovn.ovsdb.engine import tabledata
 from pyovn.ovsdb.row import schema_of, table_schema, tables_of
 from pyovn.ovsdb.storage.record import snapshot
-from pyovn.programs.client.database_copy import read_database
 from pyovn.schemas import nb, sb
 from tests.diagnostics.reach import cloud_questions
 from tests.diagnostics.reach.networks import read

@@ -13,6 +13,7 @@ import pytest
 from pyovn.cli import nbctl
 from pyovn.cli.copies import scratch
 from pyovn.cli.why.remedy import PreviewClient
+from pyovn.command_io.database_copy import CopyError, read_database, read_records
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.explain.answer import answer
 from pyovn.diagnostics.policy.consequences import consequences
@@ -24,7 +25,6 @@ from pyovn.ovsdb.foreign import rows_in_database
 from pyovn.ovsdb.row import columns_of, tables_of
 from pyovn.ovsdb.storage import database_file
 from pyovn.ovsdb.storage.log import encode
-from pyovn.programs.client.database_copy import CopyError, read_database, read_records
 from pyovn.programs.subcommands import graph, inspection, why
 from pyovn.schemas import nb, sb
 from tests.diagnostics.clouds.test_kinds_of_rows import Northbound

@@ -19,13 +19,13 @@ from pyovn.cli import nbctl, undo
 from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.options import parse_options
 from pyovn.cli.why import ask
+from pyovn.command_io.database_copy import read_records
 from pyovn.diagnostics.history import search
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import schema_of, tables_for
 from pyovn.ovsdb.storage.cluster_file import without_ephemeral
 from pyovn.ovsdb.storage.database_file import create_file, open_file
 from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, decode, encode
-from pyovn.programs.client.database_copy import read_records
 from pyovn.programs.subcommands.why import ThisHost
 from pyovn.runtime.io.storage import disk_world
 from pyovn.schemas import nb

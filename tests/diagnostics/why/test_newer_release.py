@@ -11,6 +11,8 @@ import pytest
 from pyovn.cli import inspection, nbctl, sbctl, trace
 from pyovn.cli.copies import ReadOnlyClient, scratch
 from pyovn.cli.why.servers import fetch_through
+from pyovn.command_io.ctl import connect
+from pyovn.command_io.database_copy import read_database
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.database.versions import newer_release
 from pyovn.diagnostics.network.view import ReadNetwork
@@ -25,8 +27,6 @@ from pyovn.ovsdb.foreign import Origin
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import NO_UUID, schema_of, tables_for, tables_of
 from pyovn.ovsdb.storage.record import snapshot
-from pyovn.programs.client.ctl import connect
-from pyovn.programs.client.database_copy import read_database
 from pyovn.programs.subcommands import graph, why
 from pyovn.programs.subcommands import inspection as programs
 from pyovn.schemas import nb, sb

@@ -20,7 +20,7 @@ import pytest
 
 import pyovn
 from pyovn.cli.why.servers import ServedDatabase
-from pyovn.programs.client import blocking
+from pyovn.command_io import blocking
 from tests.diagnostics.why.small_network import BASE
 from tests.waiting import eventually
 

@@ -11,6 +11,8 @@ from pathlib import Path
 import pytest
 
 from pyovn.cli import nbctl
+from pyovn.command_io.ctl import connect
+from pyovn.command_io.database_copy import CopyError, read_database
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.explain.answer import answer
 from pyovn.diagnostics.network.stages import DROPS, stage_named
@@ -18,8 +20,6 @@ from pyovn.diagnostics.reach.condition import NEVER
 from pyovn.diagnostics.reach.conjuncts import conjuncts
 from pyovn.diagnostics.reach.matches import _plain, actions_of
 from pyovn.logical.tables import Pipeline
-from pyovn.programs.client.ctl import connect
-from pyovn.programs.client.database_copy import CopyError, read_database
 from pyovn.programs.subcommands import graph, why
 from pyovn.schemas import nb, sb
 

@@ -7,7 +7,7 @@ import shlex
 
 from pyovn.cli.why import ask
 from pyovn.cli.why.host_access import HostAccess
-from pyovn.programs.client.ctl import connect
+from pyovn.command_io.ctl import connect
 
 
 class _WithNorthd(HostAccess):

@@ -11,9 +11,9 @@ import pytest
 
 from pyovn.cli.graph import all_zones
 from pyovn.cli.options import parse_options
+from pyovn.command_io.sources import FileSource
 from pyovn.diagnostics.map.view import View
 from pyovn.ovsdb.engine.database import Database
-from pyovn.programs.client.sources import FileSource
 from pyovn.programs.subcommands import map as map_command
 from pyovn.programs.subcommands.why import question_run
 from tests.diagnostics.zones.nodes import node_files, run, write

@@ -16,9 +16,9 @@ from random import Random
 
 import pytest
 
+from pyovn.command_io import zstd
+from pyovn.command_io.archives import ArchiveError, Limits, Search, is_bundle
 from pyovn.ovsdb.storage.log import encode
-from pyovn.programs.client import zstd
-from pyovn.programs.client.archives import ArchiveError, Limits, Search, is_bundle
 from tests.diagnostics.zones.nodes import node_files, run
 from tests.docs.pages import blocks
 

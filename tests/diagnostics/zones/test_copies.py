@@ -8,9 +8,9 @@ from random import Random
 
 import pytest
 
+from pyovn.command_io.archives import Search
 from pyovn.ovsdb.row import tables_for
 from pyovn.ovsdb.storage.cluster_file import standalone_file
-from pyovn.programs.client.archives import Search
 from pyovn.runtime.io.storage import disk_world
 from pyovn.schemas import nb, sb
 from tests.diagnostics.zones.cluster import START_MS, Cloud, store

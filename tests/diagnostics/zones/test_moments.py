@@ -14,13 +14,13 @@ from random import Random
 
 import pytest
 
+from pyovn.command_io.database_copy import database_from, read_database
 from pyovn.diagnostics.comparison.differences import all_differences
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.explain.answer import answer
 from pyovn.diagnostics.network.provenance import Copy, Provenance
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.ovsdb.client.local import Local
-from pyovn.programs.client.database_copy import database_from, read_database
 from pyovn.schemas import nb, sb
 from tests.diagnostics.zones.cluster import Cloud, store
 from tests.diagnostics.zones.nodes import node_files, run, write

@@ -1,0 +1,88 @@
+"""The contents of the replacements: a script for each daemon, and the schemas."""
+
+from __future__ import annotations
+
+import json
+import re
+import sys
+from collections.abc import Mapping
+from pathlib import Path
+from shlex import quote
+
+from pyovn.diagnostics.doctor.replaced import MARK
+from pyovn.replacement import ORIGINAL, ReplacementError
+from pyovn.replacement.files import InstalledFile
+from pyovn.replacement.packages import output_of
+from pyovn.schemas import schema_of_file
+from pyovn.services import commands
+
+_LIBRARIES = {"OVS": "share/openvswitch/scripts/ovs-lib", "OVN": "share/ovn/scripts/ovn-lib"}
+_SCRIPT = """\
+#!/bin/sh
+# `{mark}` has put this script in the place of upstream's program. `pyovn restore {name}` undoes that.
+program={program}
+export {variable}={original}
+
+if [ ! -x "$program" ]; then
+    echo "{name}: $program is missing, so upstream's program runs" >&2
+    exec "${variable}" "$@"
+fi
+
+# The directories that are compiled into upstream's program.
+{directories}
+exec "$program" "$@"
+"""
+
+
+def directories_of(prefix: str) -> dict[str, str]:
+    """The default directories of an installation, as environment variables. Its shell libraries state them."""
+    found = {}
+    for project, library in _LIBRARIES.items():
+        file = Path(prefix, library)
+        text = file.read_text(errors="replace") if file.exists() else ""
+        if database_directory := re.search(r"dbdir='(/.*?)'", text):
+            found[f"{project}_DBDIR"] = database_directory[1]
+        found.update(re.findall(rf"\$\{{({project}_(?:RUN|LOG|SYSCONF)DIR)-'(/.*?)'\}}", text))
+    return found
+
+
+def overriding(variable: str) -> tuple[str, ...]:
+    """The variables that take precedence over a default directory."""
+    if variable.endswith("_DBDIR"):
+        return variable, variable.replace("_DBDIR", "_SYSCONFDIR")
+    return (variable,)
+
+
+def own_program(name: str) -> Path:
+    """The path of one of pyovn's daemons, which has been tried. In the bundle, that path follows upgrades."""
+    if not commands.is_ours(name):
+        raise ReplacementError("this installation of pyovn has no daemons; use /opt/pyovn/bin/pyovn of the bundle")
+    program = Path(commands.program(name))
+    if Path(sys.prefix, "COMPONENTS").exists():
+        program = Path(sys.prefix).with_name("current") / "bin" / name
+    output_of(program, "--help")
+    return program
+
+
+def script_for(file: InstalledFile, directories: Mapping[str, str]) -> bytes:
+    lines = []
+    # Sorting puts DBDIR before SYSCONFDIR, whose default must not override it.
+    for variable, directory in sorted(directories.items()):
+        given = "".join(f"${name}" for name in overriding(variable))
+        lines.append(f'[ -n "{given}" ] || export {variable}={quote(directory)}')
+    script = _SCRIPT.format(
+        mark=MARK,
+        name=file.name,
+        program=quote(str(own_program(file.name))),
+        variable=ORIGINAL,
+        original=quote(str(file.kept)),
+        directories="\n".join(lines),
+    )
+    return script.encode()
+
+
+def schema_for(file: InstalledFile) -> bytes:
+    schema = schema_of_file(file.name)
+    assert schema is not None
+    # The checksum is the only member of a schema that may hold any text.
+    return f"{json.dumps(schema.to_json() | {'cksum': MARK}, indent=1)}\n".encode()

@@ -1,0 +1,149 @@
+"""The invitations that have not been used yet, and the answers to hosts' certificate requests.
+
+An invitation is a file named after the digest of its secret. Using the invitation deletes the file, so it works only
+once. The file `renewal` has the same format. Until it expires, hosts can renew their certificates, and authenticate
+with their current certificate instead of a secret.
+"""
+
+from __future__ import annotations
+
+import secrets
+import time
+from dataclasses import dataclass
+from hashlib import sha256
+from pathlib import Path
+from typing import NamedTuple
+
+from pyovn.runtime import pki
+from pyovn.runtime.certificates import Certificate, is_revoked
+from pyovn.services.authorities import CENTRAL, HOSTS, Authorities
+from pyovn.services.commands import ServiceError
+from pyovn.services.invitation import Application, Refusal, Welcome, decode, encode
+
+UNKNOWN = "the invitation is unknown, has been used, has been cancelled, or has expired"
+NO_RENEWAL = "the central node accepts no renewals now; run `ovn-ctl renew-central` there first"
+
+
+class Invitation(NamedTuple):
+    host: str
+    """The host name in the token. If that is the hostname of an existing chassis, a space and the chassis
+    name follow.
+    """
+    remote: str
+    expires: float
+    replaces: bool = False
+    """Whether using the invitation revokes the earlier certificates for the name."""
+
+    @property
+    def names(self) -> list[str]:
+        """The names that the host may request its certificate for."""
+        return self.host.split()
+
+
+class _EarlierInvitation(NamedTuple):
+    """The format of earlier releases.
+
+    Their invitations always replace, because those for a name in use needed --replace.
+    """
+
+    host: str
+    remote: str
+    expires: float
+
+
+@dataclass(frozen=True, slots=True)
+class Invitations:
+    """The open invitations of a central node. Callers that change them hold the lock of the CAs."""
+
+    authorities: Authorities
+
+    @property
+    def folder(self) -> Path:
+        """The directory of the invitations."""
+        return self.authorities.folder / "invitations"
+
+    @property
+    def _renewal(self) -> Path:
+        return self.folder / "renewal"
+
+    def add(self, invitation: Invitation) -> str:
+        """Open an invitation; returns its secret."""
+        secret = secrets.token_urlsafe(24)
+        pki.write(self._file(secret), encode(invitation).decode(), is_private=True)
+        return secret
+
+    def allow_renewals(self, until: float) -> None:
+        """Until the Unix time `until`, let every host with a valid certificate get a new one."""
+        pki.write(self._renewal, encode(Invitation("", "", until)).decode(), is_private=True)
+
+    def renewals_end(self) -> float | None:
+        """The time until which hosts can renew; None if they cannot."""
+        return renewal.expires if (renewal := _read(self._renewal)) else None
+
+    def unused(self) -> dict[Path, Invitation]:
+        """The invitations that have not expired, by file."""
+        return {file: invitation for file in self.folder.glob("*.json") if (invitation := _read(file))}
+
+    def cancel(self, name: str) -> int:
+        """Delete the invitations for a name; returns their number."""
+        files = [file for file, invitation in self.unused().items() if name in invitation.names]
+        for file in files:
+            file.unlink(missing_ok=True)
+        return len(files)
+
+    def expire(self) -> bool:
+        """Delete expired invitations; returns whether any invitation, or the renewal period, is still open."""
+        files = {*self.folder.glob("*.json"), self._renewal}
+        expired = {file for file in files if _read(file) is None}
+        for file in expired:
+            file.unlink(missing_ok=True)
+        return files != expired
+
+    def answer(self, application: Application, shown: Certificate | None = None) -> Welcome | Refusal:
+        """Sign a request that has a valid secret, or that comes from a host whose TLS certificate (`shown`) is valid.
+
+        A refusal changes nothing.
+        """
+        try:
+            return self._admit(application) if application.secret else self._renew(application.request, shown)
+        except (pki.PkiError, ServiceError) as error:
+            return Refusal(str(error))
+        except OSError as error:
+            return Refusal(f"the central node cannot issue the certificate: {error.strerror or error}")
+
+    def _admit(self, application: Application) -> Welcome:
+        if (invitation := _read(self._file(application.secret))) is None:
+            raise ServiceError(UNKNOWN)
+        if (name := pki.requested_name(application.request)) not in invitation.names:
+            raise ServiceError(f"the request is not for {' or '.join(invitation.names)}")
+        certificate = self.authorities.certify(application.request, name, replaces=invitation.replaces)
+        # Cancel all tokens for this name, because using another one could revoke the new certificate.
+        self.cancel(name)
+        return self._welcome(certificate, invitation.remote)
+
+    def _renew(self, request: str, shown: Certificate | None) -> Welcome:
+        if self.renewals_end() is None:
+            raise ServiceError(NO_RENEWAL)
+        if shown is None:
+            raise ServiceError(UNKNOWN)
+        if is_revoked(shown, self.authorities.revocations()):
+            raise ServiceError(f"the certificate of {shown.name} has been revoked")
+        # Do not revoke the old certificate, because the host may not receive this answer.
+        return self._welcome(self.authorities.certify(request, shown.name, replaces=False), "")
+
+    def _welcome(self, certificate: str, remote: str) -> Welcome:
+        hosts, central = (self.authorities.ca_cert(kind).read_text() for kind in (HOSTS, CENTRAL))
+        return Welcome(certificate, hosts, central, remote)
+
+    def _file(self, secret: str) -> Path:
+        return self.folder / f"{sha256(secret.encode()).hexdigest()}.json"
+
+
+def _read(file: Path) -> Invitation | None:
+    try:
+        data = file.read_bytes()
+    except FileNotFoundError:
+        return None
+    earlier = decode(data, _EarlierInvitation)
+    invitation = Invitation(*earlier, replaces=True) if earlier else decode(data, Invitation)
+    return invitation if invitation and time.time() < invitation.expires else None

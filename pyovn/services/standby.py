@@ -1,0 +1,151 @@
+"""Keeps a gateway on standby from the restart of its ovs-vswitchd until a new ovn-controller has installed its flows.
+
+Otherwise it would take its routers back between the two restarts of an upgrade, and then serve them without a
+controller. The switch carries out the standby (`bfd/standby`). It ends it by itself after a time limit, or when another
+gateway fails, so no command here has to complete. Nothing depends on the release of the old daemons, or on the daemons
+of other hosts.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from pyovn.cli.packages import reach_packages
+from pyovn.cli.services.daemon import Daemon
+from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, FLOWS_INSTALLED, FLOWS_STATUS, NOT_ON_STANDBY, STANDBY
+from pyovn.services import service
+from pyovn.services.commands import ServiceError, say, warn
+
+UNTIL_RESTART_S = 60
+"""How long a gateway waits for the restart of its ovn-controller."""
+UNTIL_READY_S = 180
+"""How long it then waits for the flows of the new one. This is less than the start timeout of the systemd unit."""
+TAKEOVER_S = 5
+"""How long the other gateways may take to claim the ports."""
+RELEASE_S = 10
+"""How long the old ovn-controller may take to remove the flows of an active gateway."""
+STEP_S = 0.1
+FILE = "standby.json"
+
+
+class Handover(NamedTuple):
+    """What a gateway leaves to others."""
+
+    interfaces: list[str]
+    """The tunnels to the gateways that take over."""
+    ports: list[str]
+    """The logical ports that they must claim."""
+
+
+def plan(db_sock: str) -> Handover | None:
+    """The handover, if this host is a gateway and each of its HA chassis groups has a healthy standby.
+
+    Call it while the switch runs.
+    """
+    reach_packages()
+    from pyovn.services.gateways import CannotCheck, Gateways
+
+    try:
+        gateways = Gateways(db_sock)
+        interfaces = gateways.tunnels_to_standbys()
+        return Handover(interfaces, gateways.own_ports()) if interfaces else None
+    except CannotCheck:
+        # Without the southbound database, no other gateway can take over.
+        return None
+
+
+def store(handover: Handover, directory: Path) -> None:
+    """Put the handover among the saved flows."""
+    (directory / FILE).write_text(json.dumps(handover._asdict()))
+
+
+def load(directory: Path) -> Handover | None:
+    try:
+        return Handover(**json.loads((directory / FILE).read_text()))
+    except (OSError, ValueError, TypeError):
+        return None
+
+
+def begin(switch: Daemon, handover: Handover | None) -> Handover | None:
+    """Put the switch on standby, if there is a handover.
+
+    Returns it, unless the switch refuses: it may be upstream's, or lack a tunnel.
+    """
+    return handover if handover and _ask(switch, str(UNTIL_RESTART_S), *handover.interfaces) else None
+
+
+def confirm(switch: Daemon, handover: Handover, db_sock: str) -> None:
+    """End the standby unless other gateways really claim the ports.
+
+    BFD does not show whether their ovn-controller works.
+    """
+    reach_packages()
+    from pyovn.services.gateways import CannotCheck, Gateways
+
+    with suppress(CannotCheck):
+        gateways = Gateways(db_sock)
+        if _await(lambda: gateways.are_bound_elsewhere(handover.ports), TAKEOVER_S):
+            # If the old ovn-controller were stopped now, two gateways would have the routers' flows until the new one
+            # has started.
+            with suppress(CannotCheck):
+                _await(lambda: _has_followed(gateways.ask_controller), RELEASE_S)
+            say(f"This gateway stays on standby until ovn-controller has restarted, or for {UNTIL_RESTART_S} s.")
+            return
+    warn("No other gateway has taken over, so this one does not stay on standby.")
+    _ask(switch, "0")
+
+
+def _has_followed(ask: Callable[[str], str]) -> bool:
+    known = ask("list-commands").split()
+    if FLOWS_STATUS in known:
+        return ask(FLOWS_STATUS).strip() == FLOWS_INSTALLED
+    # An earlier release tells only whether it is connected to the switch again, and upstream's not even that.
+    return CHASSIS_STATUS not in known or ask(CHASSIS_STATUS).strip() == CHASSIS_READY
+
+
+@contextmanager
+def until_ready(switch: Daemon, controller: Daemon) -> Iterator[None]:
+    """If the gateway is on standby, keep it so while the block starts ovn-controller, and then until that has installed
+    its flows.
+    """
+    is_on_standby = _ask(switch, str(UNTIL_READY_S))
+    yield
+    if not is_on_standby or not _ask(switch):
+        return
+    say("Waiting for the flows, before this gateway leaves standby.")
+
+    def is_ready() -> bool:
+        if not _ask(switch):
+            return True
+        try:
+            return service.ask(controller, FLOWS_STATUS).strip() == FLOWS_INSTALLED
+        except service.NoAnswer:
+            return False
+
+    # Upstream's ovn-controller lacks the command, and one that has crashed does not answer. The time limit then ends
+    # the standby.
+    with suppress(ServiceError):
+        if _await(is_ready, UNTIL_READY_S):
+            _ask(switch, "0")
+
+
+def _ask(switch: Daemon, *words: str) -> bool:
+    """Send `bfd/standby`; returns whether the switch is on standby afterwards."""
+    try:
+        return service.ask(switch, STANDBY, *words).strip() != NOT_ON_STANDBY
+    except ServiceError:
+        return False
+
+
+def _await(condition: Callable[[], bool], seconds: float) -> bool:
+    ends = time.monotonic() + seconds
+    while not condition():
+        if time.monotonic() >= ends:
+            return False
+        time.sleep(STEP_S)
+    return True
