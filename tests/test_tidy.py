@@ -24,14 +24,15 @@ MAX_FOLDERS = 4
 LAYERS = (
     ("core",), ("packet", "ebpf"), ("vswitch.datapath.ebpf.program",), ("ovsdb",), ("runtime",), ("schemas",),
     ("query",), ("query.edits",), ("openflow",), ("logical",), ("catalogue",),
-    ("northd", "controller", "vswitch", "vswitch.ipsec", "interconnect", "vtep", "diagnostics.database"),
-    ("diagnostics.network", "diagnostics.trace"), ("diagnostics.clouds",), ("diagnostics.endpoints",),
-    ("diagnostics.outside", "diagnostics.zones"), ("diagnostics.reach",),
-    ("diagnostics.twin", "diagnostics.comparison"),
-    ("diagnostics.checks",), ("diagnostics.explain", "diagnostics.picture"),
-    ("diagnostics.policy", "diagnostics.probe"),
-    ("diagnostics.map", "diagnostics.observe", "diagnostics.doctor", "diagnostics.history"),
-    ("cli", "diagnostics.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"),
+    ("northd", "controller", "vswitch", "vswitch.ipsec", "interconnect", "vtep", "diagnostics.model.database"),
+    ("diagnostics.model.network",), ("diagnostics.model.clouds",), ("diagnostics.model.endpoints",),
+    ("diagnostics.model.outside", "diagnostics.model.zones"),
+    ("diagnostics.engine.trace", "diagnostics.engine.reach"),
+    ("diagnostics.engine.twin", "diagnostics.engine.comparison"),
+    ("diagnostics.engine.undecided",), ("diagnostics.engine.explain",),
+    ("diagnostics.tools.picture",), ("diagnostics.tools.policy", "diagnostics.tools.probe"),
+    ("diagnostics.tools.map", "diagnostics.tools.observe", "diagnostics.tools.doctor", "diagnostics.tools.history"),
+    ("cli", "diagnostics.tools.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"),
     ("command_io",), ("services",), ("programs",), ("forwards", "manual", "pytest_plugin"),
 )  # fmt: skip
 """The import layers, lowest first. A package may import itself and the packages of earlier rows, but no other package
@@ -90,9 +91,9 @@ USES_OF_THE_SYSTEM = {
     "pyovn/lab/lab_file.py": "reads and writes the files that `load` and `save` are given",
     "pyovn/lab/network.py": "the path of the package's tutorials",
     "pyovn/lab/topology_file.py": "reads the file that `load` is given",
-    "pyovn/diagnostics/map/files.py": "reads the package's own page",
+    "pyovn/diagnostics/tools/map/files.py": "reads the package's own page",
     "pyovn/ovsdb/manual.py": "reads the package's own docstrings",
-    "pyovn/diagnostics/picture/style.py": "reads the package's own style sheet",
+    "pyovn/diagnostics/tools/picture/style.py": "reads the package's own style sheet",
 }
 DOORS_TO_THE_SYSTEM = {"pyovn/lab/network.py": "pyovn.lab.real.lab_sockets."}
 """The one module that uses the operating system and that a simulation may import, for `Network.sockets`."""
@@ -152,7 +153,8 @@ def package_of(module: str) -> str:
 
 def test_every_module_belongs_to_an_import_layer() -> None:
     outside = {name_of(path) for path in SOURCES if not package_of(name_of(path).removesuffix(".py").replace("/", "."))}
-    assert outside == {"pyovn/__init__.py", "pyovn/diagnostics/__init__.py"}
+    groups = ("", "diagnostics/", "diagnostics/model/", "diagnostics/engine/", "diagnostics/tools/")
+    assert outside == {f"pyovn/{group}__init__.py" for group in groups}
 
 
 def check_parameters(tree: ast.Module) -> Iterator[str]:

@@ -14,7 +14,7 @@ from pyovn.core.value import Value
 
 
 class Fate(Enum):
-    """The meaning of some evidence for its packets. `diagnostics/explain/verdict.py` turns it into a verdict."""
+    """The meaning of some evidence for its packets. `diagnostics/engine/explain/verdict.py` turns it into a verdict."""
 
     LOST = "the packets get no further"
     PERHAPS_LOST = "the packets cannot be followed any further, but may still arrive"
@@ -46,7 +46,7 @@ class Evidence(Value, frozen=True):
     """The command lines of the needed change."""
     fate: Fate = Fate.LOST
     packets: tuple[Any, ...] = ()
-    """The packets concerned, as `Box`es of `diagnostics/reach/space.py`. Empty means all those that were
+    """The packets concerned, as `Box`es of `diagnostics/engine/reach/space.py`. Empty means all those that were
     asked about.
     """
     missing: str = ""

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from pyovn.cli.client import CommandError, ServerError
 from pyovn.cli.selections import select
-from pyovn.diagnostics.database.versions import origin_of, recorded, root_of
+from pyovn.diagnostics.model.database.versions import origin_of, recorded, root_of
 from pyovn.northd.northd import Northd
 from pyovn.northd.pipeline import Stage
 from pyovn.ovsdb.change import Change

@@ -14,13 +14,13 @@ from pyovn.cli.options import Option, parse_options
 from pyovn.core.listing import counted
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
-from pyovn.diagnostics.database.versions import newer_release_of, note_on
-from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, TLS_OPTIONS, Node, local_node
-from pyovn.diagnostics.doctor.owners import with_readable_names
-from pyovn.diagnostics.doctor.report import Result, examine
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding, System, UnreadableFile
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.releases import require_one_network
+from pyovn.diagnostics.model.database.versions import newer_release_of, note_on
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.network.releases import require_one_network
+from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, SOUTHBOUND, TLS_OPTIONS, Node, local_node
+from pyovn.diagnostics.tools.doctor.owners import with_readable_names
+from pyovn.diagnostics.tools.doctor.report import Result, examine
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding, System, UnreadableFile
 
 USAGE = """\
 usage: pyovn doctor [OPTIONS]

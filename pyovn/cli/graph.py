@@ -11,22 +11,22 @@ from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, Options
 from pyovn.cli.why.invocation import QuestionRun, names_zones
 from pyovn.core.printable import printable
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.database.versions import newer_release_in, note_on
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.releases import require_one_network
-from pyovn.diagnostics.picture.layout import draw
-from pyovn.diagnostics.picture.network import part, picture
-from pyovn.diagnostics.picture.style import PICTURE
-from pyovn.diagnostics.picture.svg import svg
-from pyovn.diagnostics.picture.text import text
+from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.database.versions import newer_release_in, note_on
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.network.releases import require_one_network
+from pyovn.diagnostics.tools.picture.layout import draw
+from pyovn.diagnostics.tools.picture.network import part, picture
+from pyovn.diagnostics.tools.picture.style import PICTURE
+from pyovn.diagnostics.tools.picture.svg import svg
+from pyovn.diagnostics.tools.picture.text import text
 from pyovn.northd.problems.finder import Finder
 from pyovn.ovsdb.store import Store
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Writer
     from pyovn.cli.zones import ZoneNetwork
-    from pyovn.diagnostics.picture.picture import Picture
+    from pyovn.diagnostics.tools.picture.picture import Picture
 
 NAME = "pyovn graph"
 PARTS = ("network", "hosts", "all")

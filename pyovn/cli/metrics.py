@@ -7,7 +7,7 @@ installed.
 from __future__ import annotations
 
 from pyovn.cli.options import Option
-from pyovn.diagnostics.doctor.node import TLS_OPTIONS
+from pyovn.diagnostics.tools.doctor.node import TLS_OPTIONS
 
 NAME = "pyovn metrics"
 PORT = "8643"

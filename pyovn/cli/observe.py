@@ -13,11 +13,11 @@ from msgspec import json
 from pyovn.cli.client import CommandError
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, parse_options
-from pyovn.diagnostics.observe import text
-from pyovn.diagnostics.observe.describe import without_agent
-from pyovn.diagnostics.observe.event import Batch, Described, DescribeReply, DescribeRequest, Sampled
-from pyovn.diagnostics.observe.selection import ANY, Selection
-from pyovn.diagnostics.reach.traffic import BadTraffic, parse_traffic
+from pyovn.diagnostics.engine.reach.traffic import BadTraffic, parse_traffic
+from pyovn.diagnostics.tools.observe import text
+from pyovn.diagnostics.tools.observe.describe import without_agent
+from pyovn.diagnostics.tools.observe.event import Batch, Described, DescribeReply, DescribeRequest, Sampled
+from pyovn.diagnostics.tools.observe.selection import ANY, Selection
 
 USAGE = """\
 usage: pyovn observe [OPTIONS] [SRC [DST [TRAFFIC...]]]

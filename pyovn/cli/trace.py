@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from pyovn.cli.client import Connect, OpenSwitch, Switch, Writer
-    from pyovn.diagnostics.trace.request import Request
+    from pyovn.diagnostics.engine.trace.request import Request
     from pyovn.logical.actions.learned import Endpoint
 
 NAME = "ovn-trace"
@@ -73,7 +73,7 @@ def parse(argv: list[str]) -> Options:
 
 
 def _ct_states(words: Sequence[str]) -> tuple[int, ...]:
-    from pyovn.diagnostics.trace.tracking import CT_FLAGS
+    from pyovn.diagnostics.engine.trace.tracking import CT_FLAGS
 
     states = []
     for word in words:
@@ -99,8 +99,8 @@ def make_request(line: Options, words: Options) -> Request:
     """Build the trace request. `words` has the microflow and output options: the command line itself, or a request sent
     to the daemon.
     """
-    from pyovn.diagnostics.trace.engine import Assumptions
-    from pyovn.diagnostics.trace.request import Request
+    from pyovn.diagnostics.engine.trace.engine import Assumptions
+    from pyovn.diagnostics.engine.trace.request import Request
 
     if not 1 <= len(words.operands) <= 2:
         raise CommandError("one or two non-option arguments are required (use --help for help)")
@@ -156,9 +156,9 @@ def answer(
     from pyovn.cli.why.servers import fetch_through
     from pyovn.core.printable import printable
     from pyovn.core.value import replace
-    from pyovn.diagnostics.database.versions import newer_release_of, note_on
-    from pyovn.diagnostics.trace.network import Network
-    from pyovn.diagnostics.trace.request import answer as trace
+    from pyovn.diagnostics.engine.trace.network import Network
+    from pyovn.diagnostics.engine.trace.request import answer as trace
+    from pyovn.diagnostics.model.database.versions import newer_release_of, note_on
 
     def warn(text: str) -> None:
         err.write(f"{NAME}: {text}\n")

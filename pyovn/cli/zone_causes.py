@@ -6,10 +6,10 @@ from collections.abc import Iterable
 
 from pyovn.catalogue.evidence import Row
 from pyovn.core.value import replace
-from pyovn.diagnostics.explain.result import Answer
-from pyovn.diagnostics.network.addresses import addresses_in
-from pyovn.diagnostics.zones.agreement import Disagreement
-from pyovn.diagnostics.zones.join import unmarked
+from pyovn.diagnostics.engine.explain.result import Answer
+from pyovn.diagnostics.model.network.addresses import addresses_in
+from pyovn.diagnostics.model.zones.agreement import Disagreement
+from pyovn.diagnostics.model.zones.join import unmarked
 
 
 def with_disagreements(answer: Answer, found: Iterable[Disagreement], next_hop: str) -> Answer:

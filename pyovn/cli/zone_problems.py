@@ -11,11 +11,11 @@ from pyovn.cli.nbctl.problems import ERROR, HOSTS, Finding, all_clear, examined,
 from pyovn.cli.why.invocation import NORTHBOUND, SOUTHBOUND, QuestionRun
 from pyovn.cli.zones import ZoneNetwork
 from pyovn.core.listing import counted
-from pyovn.diagnostics.comparison.differences import all_differences
-from pyovn.diagnostics.network.outside_model import DEFAULTS
-from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.zones.agreement import ComparedRows, disagreements, missing_zones
-from pyovn.diagnostics.zones.rows import ZoneRows
+from pyovn.diagnostics.engine.comparison.differences import all_differences
+from pyovn.diagnostics.model.network.outside_model import DEFAULTS
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.model.zones.agreement import ComparedRows, disagreements, missing_zones
+from pyovn.diagnostics.model.zones.rows import ZoneRows
 from pyovn.northd.flow import Problem
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.foreign import Origin

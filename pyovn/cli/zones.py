@@ -9,23 +9,23 @@ from typing import TYPE_CHECKING
 from pyovn.cli.copies import scratch, unchecked
 from pyovn.cli.zone_causes import with_disagreements
 from pyovn.core.value import replace
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.endpoints.groups import single_end
-from pyovn.diagnostics.endpoints.lookup import ADDRESS, INTERNET, NEIGHBOR
-from pyovn.diagnostics.explain.result import Verdict
-from pyovn.diagnostics.network.addresses import parse_address
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
-from pyovn.diagnostics.network.provenance import Provenance
-from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.picture.network import picture
-from pyovn.diagnostics.policy.preview import Preview
-from pyovn.diagnostics.zones.agreement import Disagreement, disagreements
-from pyovn.diagnostics.zones.catalog import Catalog, Zone
-from pyovn.diagnostics.zones.drawing import Drawing, without_marks
-from pyovn.diagnostics.zones.join import Joined, unmarked
-from pyovn.diagnostics.zones.rows import ZoneRows, insertions
-from pyovn.diagnostics.zones.source import Source
+from pyovn.diagnostics.engine.explain.result import Verdict
+from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.endpoints.groups import single_end
+from pyovn.diagnostics.model.endpoints.lookup import ADDRESS, INTERNET, NEIGHBOR
+from pyovn.diagnostics.model.network.addresses import parse_address
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.network.outside_model import DEFAULTS, Outside
+from pyovn.diagnostics.model.network.provenance import Provenance
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.model.zones.agreement import Disagreement, disagreements
+from pyovn.diagnostics.model.zones.catalog import Catalog, Zone
+from pyovn.diagnostics.model.zones.drawing import Drawing, without_marks
+from pyovn.diagnostics.model.zones.join import Joined, unmarked
+from pyovn.diagnostics.model.zones.rows import ZoneRows, insertions
+from pyovn.diagnostics.model.zones.source import Source
+from pyovn.diagnostics.tools.picture.network import picture
+from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.northd.problems.finder import Finder
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.data.types import is_uuid
@@ -36,10 +36,10 @@ from pyovn.schemas import nb, sb
 if TYPE_CHECKING:
     from types import ModuleType
 
-    from pyovn.diagnostics.database.fetch import Fetch
-    from pyovn.diagnostics.database.ports import Datapath
-    from pyovn.diagnostics.explain.result import Answer, Hop
-    from pyovn.diagnostics.picture.picture import Picture
+    from pyovn.diagnostics.engine.explain.result import Answer, Hop
+    from pyovn.diagnostics.model.database.fetch import Fetch
+    from pyovn.diagnostics.model.database.ports import Datapath
+    from pyovn.diagnostics.tools.picture.picture import Picture
     from pyovn.ovsdb.change import Change
 
 _WITHOUT_ZONE = (INTERNET.key, "dhcp", "dns", "metadata")

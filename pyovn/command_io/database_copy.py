@@ -13,7 +13,7 @@ from pyovn.command_io.file_records import FileRecords, as_copy_error
 from pyovn.command_io.southbound_file import FileFlows, SouthboundFile
 from pyovn.core.paths import ovs_paths
 from pyovn.daemons.link import Link, remotes_of
-from pyovn.diagnostics.database.versions import origin_of, recorded, root_of
+from pyovn.diagnostics.model.database.versions import origin_of, recorded, root_of
 from pyovn.ovsdb.bulk import gc_paused
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import EVERYTHING, Interest

@@ -20,8 +20,8 @@ from pyovn.cli.why.servers import ServedDatabase
 from pyovn.command_io import blocking, ctl
 from pyovn.command_io.appctl import AppctlError, socket_of
 from pyovn.core.paths import paths_of
-from pyovn.diagnostics.database.fetch import PlainFetch
-from pyovn.diagnostics.doctor.system import (
+from pyovn.diagnostics.model.database.fetch import PlainFetch
+from pyovn.diagnostics.tools.doctor.system import (
     UNUSABLE_TLS_FILES,
     CannotCheck,
     Device,
@@ -35,7 +35,7 @@ from pyovn.runtime.process.pidfile import holder_of
 
 if TYPE_CHECKING:
     from pyovn.command_io.packet_capture import DeviceFinder
-    from pyovn.diagnostics.probe.host import Capture, Pattern, Watched
+    from pyovn.diagnostics.tools.probe.host import Capture, Pattern, Watched
 
 _Result = TypeVar("_Result")
 _FAILURES = (OSError, AppctlError, CommandError, Unreachable, blocking.ConnectError)

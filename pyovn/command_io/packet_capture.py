@@ -15,8 +15,8 @@ from itertools import groupby
 from typing import NamedTuple
 
 from pyovn.command_io.namespace import LinuxNamespace
-from pyovn.diagnostics.network.errors import CannotCheck
-from pyovn.diagnostics.probe.host import Frame, Pattern, Watched
+from pyovn.diagnostics.model.network.errors import CannotCheck
+from pyovn.diagnostics.tools.probe.host import Frame, Pattern, Watched
 from pyovn.packet.address import format_mac
 from pyovn.runtime.linux.namespaces import other_namespaces, within
 from pyovn.runtime.linux.socket_filter import IF_EQUAL, LOAD_HALF, RETURN, Program, attach_filter

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING
 
 from pyovn.command_io.database_copy import database_in_file, store_of
 from pyovn.command_io.file_records import CopyError, FileRecords, as_copy_error
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.provenance import Copy
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.network.provenance import Copy
 from pyovn.schemas import nb, sb
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.zones.outline import Outline
-    from pyovn.diagnostics.zones.source import Source
+    from pyovn.diagnostics.model.zones.outline import Outline
+    from pyovn.diagnostics.model.zones.source import Source
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.client.local import Local
     from pyovn.ovsdb.engine.database import Database
@@ -39,7 +39,7 @@ def open_file(module: ModuleType, file: FileRecords) -> tuple[Local, Copy]:
 
 def _northbound_tail(file: FileRecords) -> tuple[tuple[Change, ...], ...]:
     """The changes of each transaction that may not have committed."""
-    from pyovn.diagnostics.history.timeline import changes_between, state_in, timeline_of
+    from pyovn.diagnostics.tools.history.timeline import changes_between, state_in, timeline_of
     from pyovn.ovsdb.storage.undo import past_commits
 
     contents = file.contents_with_tail()
@@ -122,7 +122,7 @@ class FileSource:
             return database_in_file(self.database, self.name, file.contents), file.contents_with_warning()
 
     def outline(self) -> Outline:
-        from pyovn.diagnostics.zones.outline import outline_of_records
+        from pyovn.diagnostics.model.zones.outline import outline_of_records
 
         with self._reading() as file:
             self._position = file.position

@@ -20,7 +20,7 @@ from pyovn.core.management import CommandError as Refused
 from pyovn.daemons.real.program import Process, Program, run_program
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.trace.request import Request
+    from pyovn.diagnostics.engine.trace.request import Request
 
 PRINTED = {"detailed", "summary", "minimal", "all"}
 """The output options, which are the only options that an individual `trace` request may set."""

@@ -220,7 +220,7 @@ def offer_observe(process: DaemonProcess, machine: Controller) -> None:
     flows: dict[int, str] = {}
 
     def answer(words: list[str]) -> str:
-        from pyovn.diagnostics.observe.describe import reply
+        from pyovn.diagnostics.tools.observe.describe import reply
 
         return reply(machine.db, flows, words[0])
 

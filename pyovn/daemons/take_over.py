@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from pyovn.core.listing import some_of
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.database.versions import newer_release_of
+from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.database.versions import newer_release_of
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.data.schema import DatabaseSchema
@@ -81,7 +81,7 @@ class Examination:
             self._examine((), _new_rows(updates))
 
     def _examine(self, rows: Iterable[Table], foreign: Mapping[str, list[Any]]) -> None:
-        from pyovn.diagnostics.network.releases import unknown_contents
+        from pyovn.diagnostics.model.network.releases import unknown_contents
 
         fetch = fetch_in(self._northbound)
         known = tables_of(nb)

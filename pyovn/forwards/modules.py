@@ -131,14 +131,27 @@ MOVED = {
     "pyovn.programs.appctl_complete": "pyovn.command_io.appctl_complete",
     "pyovn.runtime.lab.lab_sockets": "pyovn.lab.real.lab_sockets",
 }
-"""The new name of each module that has moved. Importing the old name gives the same module object."""
+"""The new name of each module that has moved. Importing the old name gives the same module object. The new name may
+have moved in turn, with its package.
+"""
 MODULES |= {old: f"import sys, {new} as moved; sys.modules[__name__] = moved" for old, new in MOVED.items()}
 MODULES["pyovn.runtime.lab"] = "__path__ = []"
 
+_GROUPS_OF_DIAGNOSTICS = {
+    "model": "clouds database endpoints network outside zones",
+    "engine": "comparison explain reach trace twin",
+    "tools": "doctor history map monitoring observe picture policy probe",
+}
 _DIAGNOSTICS = ("doctor", "map", "monitoring", "observe", "picture", "reach", "trace", "why")
 MOVED_PACKAGES = {
     **{f"pyovn.{name}": f"pyovn.diagnostics.{name}" for name in _DIAGNOSTICS},
-    "pyovn.diagnostics.why": "pyovn.diagnostics.explain",
+    **{
+        f"pyovn.diagnostics.{name}": f"pyovn.diagnostics.{group}.{name}"
+        for group, names in _GROUPS_OF_DIAGNOSTICS.items()
+        for name in names.split()
+    },
+    "pyovn.diagnostics.checks": "pyovn.diagnostics.engine.undecided",
+    "pyovn.diagnostics.why": "pyovn.diagnostics.engine.explain",
     "pyovn.diagnostics.catalogue": "pyovn.catalogue",
     "pyovn.containers": "pyovn.cli.containers",
     "pyovn.edits": "pyovn.query.edits",

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Sequence
 from itertools import combinations
 
 from pyovn.core.listing import some_of
-from pyovn.diagnostics.clouds.known import label
+from pyovn.diagnostics.model.clouds.known import label
 from pyovn.lab.addressing import Subnet, mac_for, parse_address, parse_mac, parse_subnet
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.packets import Address

@@ -23,7 +23,7 @@ def page() -> Page:
         ),
     ]
     for name, expression, summary in _RULE.findall(
-        files("pyovn.diagnostics.monitoring").joinpath("alerts.yml").read_text()
+        files("pyovn.diagnostics.tools.monitoring").joinpath("alerts.yml").read_text()
     ):
         metrics = ", ".join(dict.fromkeys(_METRIC.findall(expression)))
         parts.append(Entry(name, _PLACEHOLDER.sub(lambda found: found[1].upper(), summary), metrics))

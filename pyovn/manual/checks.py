@@ -6,7 +6,7 @@ from inspect import getdoc
 
 from pyovn.catalogue.fault import Kind
 from pyovn.catalogue.upstream import Difference
-from pyovn.diagnostics.doctor.report import CHECKS
+from pyovn.diagnostics.tools.doctor.report import CHECKS
 from pyovn.manual.page import Entry, Heading, Page, Paragraph, Part
 
 

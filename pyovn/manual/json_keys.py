@@ -15,13 +15,13 @@ from pyovn.cli.why.check import CheckSummary
 from pyovn.cli.why.history_text import History, Transaction, WithHistory
 from pyovn.cli.why.preview import PreviewSummary
 from pyovn.cli.why.text import is_in_json
-from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
-from pyovn.diagnostics.explain.probe_result import ProbeResult
-from pyovn.diagnostics.explain.result import Answer, Hop, Suggestion, Verdict
-from pyovn.diagnostics.policy.consequences import Consequences, FlowChange, NewProblem
-from pyovn.diagnostics.policy.dependencies import Dependency
-from pyovn.diagnostics.policy.difference import TrafficChange
-from pyovn.diagnostics.policy.expectations import CheckResult
+from pyovn.diagnostics.engine.explain.listing import TrafficLine, TrafficTable
+from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
+from pyovn.diagnostics.engine.explain.result import Answer, Hop, Suggestion, Verdict
+from pyovn.diagnostics.tools.policy.consequences import Consequences, FlowChange, NewProblem
+from pyovn.diagnostics.tools.policy.dependencies import Dependency
+from pyovn.diagnostics.tools.policy.difference import TrafficChange
+from pyovn.diagnostics.tools.policy.expectations import CheckResult
 from pyovn.manual.page import Entry, Heading, Page, Paragraph, Part
 from pyovn.ovsdb.manual import attribute_docs
 from pyovn.replacement.results import Concern, Plan, Step

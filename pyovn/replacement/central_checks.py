@@ -14,11 +14,11 @@ from pyovn.catalogue.releases import (
     outdated_schema,
 )
 from pyovn.core.listing import some_of
-from pyovn.diagnostics.database.forks import fork_of
-from pyovn.diagnostics.database.versions import newer_release_of, note_on
-from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND
-from pyovn.diagnostics.doctor.replaced import SCHEMAS
-from pyovn.diagnostics.doctor.system import CannotCheck, failure_of
+from pyovn.diagnostics.model.database.forks import fork_of
+from pyovn.diagnostics.model.database.versions import newer_release_of, note_on
+from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, SOUTHBOUND
+from pyovn.diagnostics.tools.doctor.replaced import SCHEMAS
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, failure_of
 from pyovn.ovsdb.foreign import Misfit, Origin
 from pyovn.replacement import packages
 from pyovn.replacement.clustered import database_files

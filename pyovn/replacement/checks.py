@@ -11,8 +11,8 @@ from pathlib import Path
 from pyovn.catalogue.releases import OWN_RELEASE
 from pyovn.cli.getopt import OptionError
 from pyovn.daemons.real.program import options_of
-from pyovn.diagnostics.doctor.replaced import SCHEMAS
-from pyovn.diagnostics.doctor.system import CannotCheck, failure_of
+from pyovn.diagnostics.tools.doctor.replaced import SCHEMAS
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, failure_of
 from pyovn.programs import ovn_controller, ovn_northd, ovs_vswitchd, ovsdb_server
 from pyovn.replacement import central_checks, host_checks
 from pyovn.replacement.installation import Installation

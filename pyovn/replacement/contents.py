@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from shlex import quote
 
-from pyovn.diagnostics.doctor.replaced import MARK
+from pyovn.diagnostics.tools.doctor.replaced import MARK
 from pyovn.replacement import ORIGINAL, ReplacementError
 from pyovn.replacement.files import InstalledFile
 from pyovn.replacement.packages import output_of

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import msgspec
 
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.ovsdb.bulk import gc_paused
 from pyovn.ovsdb.data.schema import DatabaseSchema
 from pyovn.ovsdb.data.schema_json import schema_from_json

@@ -9,7 +9,7 @@ from contextlib import suppress
 from enum import StrEnum
 from pathlib import Path
 
-from pyovn.diagnostics.doctor.replaced import MARK, SCHEMA_FILES, record_of, usual_paths
+from pyovn.diagnostics.tools.doctor.replaced import MARK, SCHEMA_FILES, record_of, usual_paths
 from pyovn.replacement import ReplacementError, packages
 from pyovn.replacement.writing import copy_file, draft_of, write_file
 

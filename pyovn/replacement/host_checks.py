@@ -8,10 +8,10 @@ from collections.abc import Iterator, Mapping
 from pyovn.catalogue.releases import OWN_RELEASE, northd_release, pin_of, unsupported_northd
 from pyovn.controller.rule import cookie_of
 from pyovn.core.listing import counted, some_of
-from pyovn.diagnostics.database.forks import KUBE_OVN, OWN_OPTIONS
-from pyovn.diagnostics.database.versions import newer_release_of, note_on
-from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, FEW_DATAPATHS, SOUTHBOUND, Node
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.model.database.forks import KUBE_OVN, OWN_OPTIONS
+from pyovn.diagnostics.model.database.versions import newer_release_of, note_on
+from pyovn.diagnostics.tools.doctor.node import CONTROLLER_PROTOCOL, FEW_DATAPATHS, SOUTHBOUND, Node
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.logical.actions.dhcp import DHCPV4_ENCODERS, DHCPV6_ENCODERS
 from pyovn.logical.actions.options import Option, PublishedOptions
 from pyovn.logical.actions.statements import read_statements, read_with_options

@@ -14,9 +14,9 @@ from pyovn.catalogue.releases import Release, release_of
 from pyovn.cli.copies import unchecked
 from pyovn.command_io.local_system import LocalSystem
 from pyovn.core.paths import default_nb_db, default_sb_db, ovn_paths, ovs_paths
-from pyovn.diagnostics.doctor.node import NORTHBOUND, SERVERS, SOUTHBOUND, Node
-from pyovn.diagnostics.doctor.replaced import DAEMONS, SCHEMA_FILES, SCHEMAS
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, SERVERS, SOUTHBOUND, Node
+from pyovn.diagnostics.tools.doctor.replaced import DAEMONS, SCHEMA_FILES, SCHEMAS
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import Table
 from pyovn.ovsdb.store import Store

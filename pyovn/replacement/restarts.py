@@ -6,7 +6,7 @@ import os
 import sys
 from collections.abc import Iterator
 
-from pyovn.diagnostics.doctor.replaced import SCHEMAS
+from pyovn.diagnostics.tools.doctor.replaced import SCHEMAS
 from pyovn.replacement.files import State
 from pyovn.replacement.installation import Installation
 from pyovn.replacement.processes import Running

@@ -7,8 +7,8 @@ import os
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 
-from pyovn.diagnostics.doctor.replaced import SCHEMAS
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.doctor.replaced import SCHEMAS
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.replacement import ReplacementError
 from pyovn.replacement.checks import conflicts, run_checks
 from pyovn.replacement.contents import schema_for, script_for

@@ -8,8 +8,8 @@ from collections.abc import Collection
 from functools import cached_property
 
 from pyovn.command_io.local_system import LocalSystem
-from pyovn.diagnostics.doctor.node import SWITCH, Node
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.doctor.node import SWITCH, Node
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.logical.hosts import GATEWAY_TYPES, Member, by_preference
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.vswitch_settings import PortIds

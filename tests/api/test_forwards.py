@@ -181,9 +181,10 @@ def test_python_m_pyovn_manual_still_writes_the_man_pages(tmp_path):
 @pytest.mark.parametrize("package", ["pyovn", "pyovn.diagnostics"])
 def test_modules_of_the_diagnostics_keep_their_old_names(package):
     for old, new in {
-        "why.answer": "explain.answer",
-        "why.gate": "policy.gate",
-        "reach.network": "network.view",
+        "why.answer": "engine.explain.answer",
+        "why.gate": "tools.policy.gate",
+        "reach.network": "model.network.view",
+        "doctor.node": "tools.doctor.node",
     }.items():
         assert import_module(f"{package}.{old}") is import_module(f"pyovn.diagnostics.{new}")
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from pyovn.command_io.database_copy import read_database
-from pyovn.diagnostics.network import outside_model as model
-from pyovn.diagnostics.outside.file import parse_outside
+from pyovn.diagnostics.model.network import outside_model as model
+from pyovn.diagnostics.model.outside.file import parse_outside
 from pyovn.lab import load
 from pyovn.lab.ovn_tools.openflow import BridgeSocket
 from pyovn.packet import slot

@@ -19,7 +19,7 @@ from tests.waiting import PATIENCE_S
 
 PAGE = "docs/guides/monitoring.md"
 LAYER = Layer("prometheus", "true")
-RULES_FILE = ROOT / "pyovn/diagnostics/monitoring/alerts.yml"
+RULES_FILE = ROOT / "pyovn/diagnostics/tools/monitoring/alerts.yml"
 RULES = {rule["alert"]: rule for group in yaml.safe_load(RULES_FILE.read_text())["groups"] for rule in group["rules"]}
 
 NORTH, SOUTH = (f'ovn_configuration_number{{at="{place}bound"}}' for place in ("north", "south"))

@@ -8,8 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import product
 from typing import NamedTuple
 
-from pyovn.diagnostics.reach.space import subtract
-from pyovn.diagnostics.reach.traffic import parse_traffic
+from pyovn.diagnostics.engine.reach.space import subtract
+from pyovn.diagnostics.engine.reach.traffic import parse_traffic
 from tests.clouds.machines import Machine
 from tests.clouds.probes import probe
 from tests.diagnostics.fixes import filled as with_proposed_values

@@ -8,8 +8,8 @@ from pyovn.catalogue.acls import only_local_senders
 from pyovn.catalogue.fix import guesses_of
 from pyovn.catalogue.hosts import Host, unmapped
 from pyovn.catalogue.reports import Report, decode, encode
-from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.report import examine
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.report import examine
 from pyovn.schemas import nb
 from tests.diagnostics.doctor.test_report import LabSystem
 from tests.diagnostics.why.small_network import in_lab, type_in

@@ -4,7 +4,7 @@ import pytest
 
 from pyovn.catalogue.acls import only_local_senders, paired_groups, sender_groups
 from pyovn.catalogue.upstream import optional_groups
-from pyovn.diagnostics.network.stages import decides_to_drop, is_refusal
+from pyovn.diagnostics.model.network.stages import decides_to_drop, is_refusal
 from pyovn.schemas import nb
 
 BY_ADDRESS = "ip4.src == $a_ip4 || ip6.src == $a_ip6"

@@ -41,5 +41,5 @@ def test_stopwatches_page_matches_the_code():
 
 
 def test_alerts_page_has_every_rule():
-    groups = yaml.safe_load((ROOT / "pyovn/diagnostics/monitoring/alerts.yml").read_text())["groups"]
+    groups = yaml.safe_load((ROOT / "pyovn/diagnostics/tools/monitoring/alerts.yml").read_text())["groups"]
     assert listed(alerts.page().parts) == {rule["alert"] for group in groups for rule in group["rules"]}

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from pyovn.diagnostics.policy.difference import ChangeKind
+from pyovn.diagnostics.tools.policy.difference import ChangeKind
 from tests.docs.pages import DOCS, ROOT, prose
 from tests.docs.steps import steps
 

@@ -16,8 +16,8 @@ import pytest
 
 from pyovn.command_io.local_system import LocalSystem
 from pyovn.core.remote import bracketed
-from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.redundancy import clusters
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.redundancy import clusters
 from tests.integration.needs import OVSDB_SERVER
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually

@@ -16,8 +16,8 @@ import pytest
 
 from pyovn.cli.trace import DATABASE
 from pyovn.cli.why.servers import fetch_through
-from pyovn.diagnostics.trace import network as traced
-from pyovn.diagnostics.trace.request import fate
+from pyovn.diagnostics.engine.trace import network as traced
+from pyovn.diagnostics.engine.trace.request import fate
 from pyovn.lab import Network
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.client.local import Local

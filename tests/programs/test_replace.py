@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from pyovn.command_io.local_system import LocalSystem
-from pyovn.diagnostics.doctor import replaced
-from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.tools.doctor import replaced
+from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.ovsdb.storage.log import encode
 from pyovn.programs.subcommands import replace as commands
 from pyovn.replacement.files import InstalledFile, State

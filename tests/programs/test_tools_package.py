@@ -40,5 +40,6 @@ def test_wheel_from_the_sdist_has_the_files_of_a_wheel_from_the_checkout(tmp_pat
     ):
         assert sorted(indirect.namelist()) == sorted(direct.namelist())
         assert (
-            "pyovn/diagnostics/map/page.js" in indirect.namelist() and indirect.read("pyovn/commit.txt") == b"abc123\n"
+            "pyovn/diagnostics/tools/map/page.js" in indirect.namelist()
+            and indirect.read("pyovn/commit.txt") == b"abc123\n"
         )

@@ -11,8 +11,8 @@ import pyovn
 from tests.schemas.test_settings import SETTINGS, settings_for
 
 ROOT = Path(pyovn.__file__).parent
-DAEMONS = ("northd", "controller", "vswitch", "interconnect", "vtep", "diagnostics/reach")
-DHCP, LEASES = ROOT / "northd/switch/dhcp.py", ROOT / "diagnostics/reach/leases.py"
+DAEMONS = ("northd", "controller", "vswitch", "interconnect", "vtep", "diagnostics/engine/reach")
+DHCP, LEASES = ROOT / "northd/switch/dhcp.py", ROOT / "diagnostics/engine/reach/leases.py"
 """Exempt: their keys are DHCP options, which `northd/southbound/constants.py` declares with their codes."""
 DUMMY = ROOT / "vswitch/host/dummy/devices.py"
 """Exempt: its keys are options of test devices, which the manual does not list."""

@@ -152,9 +152,9 @@ def examined(
     """
     from pyovn.cli.copies import scratch
     from pyovn.core.printable import printable
-    from pyovn.diagnostics.database.fetch import fetch_in
-    from pyovn.diagnostics.database.versions import newer_release_in, note_on
-    from pyovn.diagnostics.endpoints.problems import with_owners_fixes, with_readable_names
+    from pyovn.diagnostics.model.database.fetch import fetch_in
+    from pyovn.diagnostics.model.database.versions import newer_release_in, note_on
+    from pyovn.diagnostics.model.endpoints.problems import with_owners_fixes, with_readable_names
     from pyovn.northd.northd import Northd
     from pyovn.northd.problems.finder import in_release, shown
     from pyovn.ovsdb.foreign import Origin
@@ -251,8 +251,8 @@ def southbound_rows(
     """
     from pyovn.cli.copies import selected, whole_tables
     from pyovn.cli.why.servers import fetch_through
-    from pyovn.diagnostics.network.errors import Unclear
-    from pyovn.diagnostics.network.releases import require_one_network
+    from pyovn.diagnostics.model.network.errors import Unclear
+    from pyovn.diagnostics.model.network.releases import require_one_network
     from pyovn.ovsdb.foreign import Origin
     from pyovn.schemas import sb
 
@@ -285,8 +285,8 @@ def southbound_rows(
 def _silent_hosts(southbound: Client) -> list[Change]:
     """The insertion of a `SilentHost` for each chassis that is known to have no session."""
     from pyovn.cli.why.servers import fetch_through
-    from pyovn.diagnostics.network.liveness import silent
-    from pyovn.diagnostics.network.view import ReadNetwork
+    from pyovn.diagnostics.model.network.liveness import silent
+    from pyovn.diagnostics.model.network.view import ReadNetwork
     from pyovn.northd.problems.hosts import SilentHost
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.row import Ref

@@ -10,7 +10,7 @@ from pyovn.cli.client import CommandError
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from pyovn.cli.ctl.rows import Row, Rows
-    from pyovn.diagnostics.endpoints.directory import Directory
+    from pyovn.diagnostics.model.endpoints.directory import Directory
 
 TABLES = ("Logical_Switch", "Logical_Router", "Logical_Switch_Port", "Logical_Router_Port", "Load_Balancer")
 """The tables of the directory. It is imported late, because most previews use OVN's names."""
@@ -33,7 +33,7 @@ class ShownNames:
         from pyovn.cli.why.servers import fetch_through
         from pyovn.core.listing import some_of
         from pyovn.core.printable import printable
-        from pyovn.diagnostics.endpoints import directory
+        from pyovn.diagnostics.model.endpoints import directory
 
         if self._directory is None:
             self._directory = directory.directory_in(fetch_through(self._db.client, self._db.schema.name))

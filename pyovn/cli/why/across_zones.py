@@ -19,7 +19,7 @@ from pyovn.cli.why.reply import Reply
 from pyovn.cli.why.text import COPYING, MAX_NAMES
 from pyovn.cli.zones import ZoneNetwork
 from pyovn.core.value import replace
-from pyovn.diagnostics.explain.result import Answer
+from pyovn.diagnostics.engine.explain.result import Answer
 
 SEARCH_PROBLEMS = "the rows do not show a fix; `pyovn problems` examines and compares all zones"
 

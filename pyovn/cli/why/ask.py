@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from pyovn.cli.client import Connect, Writer
-    from pyovn.diagnostics.network.view import ReadNetwork
+    from pyovn.diagnostics.model.network.view import ReadNetwork
 
 USAGE = f"""\
 usage: pyovn why [OPTIONS] SRC DST [TRAFFIC...]

@@ -15,13 +15,14 @@ from pyovn.cli.why.readable import readable_result
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.cli.why.text import HEADING, as_json, as_text, limit_lines, result_lines
 from pyovn.core.value import Value, replace
-from pyovn.diagnostics.database.fetch import typed
-from pyovn.diagnostics.database.sessions import Sessions
-from pyovn.diagnostics.network import view
-from pyovn.diagnostics.network.liveness import HEARTBEAT_MS, sessions
-from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
-from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.policy.expectations import (
+from pyovn.diagnostics.engine.reach.passage import take_southbound
+from pyovn.diagnostics.model.database.fetch import typed
+from pyovn.diagnostics.model.database.sessions import Sessions
+from pyovn.diagnostics.model.network import view
+from pyovn.diagnostics.model.network.liveness import HEARTBEAT_MS, sessions
+from pyovn.diagnostics.model.network.outside_model import DEFAULTS, Outside
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.tools.policy.expectations import (
     FAILED,
     OK,
     UNCLEAR,
@@ -30,7 +31,6 @@ from pyovn.diagnostics.policy.expectations import (
     check,
     parse_expectations,
 )
-from pyovn.diagnostics.reach.passage import take_southbound
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Connect, Writer

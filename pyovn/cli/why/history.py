@@ -19,24 +19,24 @@ from pyovn.cli.why.side_effects import ALSO_RESTORES
 from pyovn.cli.why.text import answer_lines, as_json, as_text, fields_of
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
-from pyovn.diagnostics.database.fetch import Fetch, with_sessions
-from pyovn.diagnostics.database.forks import ADD_SOUTHBOUND
-from pyovn.diagnostics.database.sessions import Sessions
-from pyovn.diagnostics.endpoints.groups import is_name, single_end
-from pyovn.diagnostics.endpoints.lookup import INTERNET, unknown_name
-from pyovn.diagnostics.explain.answer import is_one_kind, traffic_of
-from pyovn.diagnostics.explain.result import Answer, Leads, Verdict
-from pyovn.diagnostics.history.reactions import INTERCONNECTION, NORTHD, daemon_of, trigger_of
-from pyovn.diagnostics.history.rows import Rows
-from pyovn.diagnostics.history.search import Finding, Search
-from pyovn.diagnostics.history.suspects import Suspects
-from pyovn.diagnostics.history.timeline import former_names, state_in
-from pyovn.diagnostics.history.trial import Grade, Outcome, Trial, outcome_of, unless_same_path
-from pyovn.diagnostics.network.addresses import parse_address
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.liveness import sessions
-from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.policy.preview import Preview
+from pyovn.diagnostics.engine.explain.answer import is_one_kind, traffic_of
+from pyovn.diagnostics.engine.explain.result import Answer, Leads, Verdict
+from pyovn.diagnostics.model.database.fetch import Fetch, with_sessions
+from pyovn.diagnostics.model.database.forks import ADD_SOUTHBOUND
+from pyovn.diagnostics.model.database.sessions import Sessions
+from pyovn.diagnostics.model.endpoints.groups import is_name, single_end
+from pyovn.diagnostics.model.endpoints.lookup import INTERNET, unknown_name
+from pyovn.diagnostics.model.network.addresses import parse_address
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.network.liveness import sessions
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.tools.history.reactions import INTERCONNECTION, NORTHD, daemon_of, trigger_of
+from pyovn.diagnostics.tools.history.rows import Rows
+from pyovn.diagnostics.tools.history.search import Finding, Search
+from pyovn.diagnostics.tools.history.suspects import Suspects
+from pyovn.diagnostics.tools.history.timeline import former_names, state_in
+from pyovn.diagnostics.tools.history.trial import Grade, Outcome, Trial, outcome_of, unless_same_path
+from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import nb, sb, vswitch

@@ -12,9 +12,9 @@ from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.copies import without_flows
 from pyovn.cli.why.invocation import NORTHBOUND, QuestionRun, is_file
 from pyovn.core.paths import ovn_paths
-from pyovn.diagnostics.doctor.system import CannotCheck
-from pyovn.diagnostics.history.rows import Rows
-from pyovn.diagnostics.history.timeline import Timeline, state_of, timeline_of
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.history.rows import Rows
+from pyovn.diagnostics.tools.history.timeline import Timeline, state_of, timeline_of
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.storage.undo import PastCommit, past_commits
 from pyovn.schemas import nb

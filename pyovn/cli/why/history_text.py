@@ -10,10 +10,10 @@ from pyovn.catalogue.fix import guesses_of
 from pyovn.cli.row_changes import change_lines, row_title
 from pyovn.core.listing import counted
 from pyovn.core.value import Value
-from pyovn.diagnostics.database.fetch import elements
-from pyovn.diagnostics.history.edits import Edit, reverted
-from pyovn.diagnostics.history.rows import Key, Rows, name_of, parents, references
-from pyovn.diagnostics.history.search import Difference
+from pyovn.diagnostics.model.database.fetch import elements
+from pyovn.diagnostics.tools.history.edits import Edit, reverted
+from pyovn.diagnostics.tools.history.rows import Key, Rows, name_of, parents, references
+from pyovn.diagnostics.tools.history.search import Difference
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import replaced
 from pyovn.ovsdb.storage.undo import PastCommit

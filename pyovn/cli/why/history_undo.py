@@ -16,15 +16,15 @@ from pyovn.cli.why.side_effects import side_effects
 from pyovn.cli.why.text import MAX_NAMES
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
-from pyovn.diagnostics.clouds.cloud import Cloud
-from pyovn.diagnostics.clouds.known import describe, owner_of
-from pyovn.diagnostics.history.edits import edits_of
-from pyovn.diagnostics.history.rows import Rows, name_of, parents, references
-from pyovn.diagnostics.history.search import Cause, Search
-from pyovn.diagnostics.history.timeline import changes_between, state_in
-from pyovn.diagnostics.history.trial import Grade, Outcome, Trial
-from pyovn.diagnostics.network.words import command
-from pyovn.diagnostics.policy.consequences import consequences
+from pyovn.diagnostics.model.clouds.cloud import Cloud
+from pyovn.diagnostics.model.clouds.known import describe, owner_of
+from pyovn.diagnostics.model.network.words import command
+from pyovn.diagnostics.tools.history.edits import edits_of
+from pyovn.diagnostics.tools.history.rows import Rows, name_of, parents, references
+from pyovn.diagnostics.tools.history.search import Cause, Search
+from pyovn.diagnostics.tools.history.timeline import changes_between, state_in
+from pyovn.diagnostics.tools.history.trial import Grade, Outcome, Trial
+from pyovn.diagnostics.tools.policy.consequences import consequences
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table
 from pyovn.ovsdb.storage.undo import PastCommit

@@ -9,9 +9,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from types import ModuleType
 
-    from pyovn.diagnostics.doctor.system import System
-    from pyovn.diagnostics.network.provenance import Copy
-    from pyovn.diagnostics.zones.source import Source
+    from pyovn.diagnostics.model.network.provenance import Copy
+    from pyovn.diagnostics.model.zones.source import Source
+    from pyovn.diagnostics.tools.doctor.system import System
     from pyovn.ovsdb.client.local import Local
     from pyovn.ovsdb.engine.database import Database
     from pyovn.ovsdb.storage.log import Contents
@@ -33,7 +33,7 @@ class HostAccess:
 
     def open_file(self, schema: ModuleType, name: str) -> tuple[Local, Copy]:
         """Like `database`, with the origin of the rows."""
-        from pyovn.diagnostics.network.provenance import Copy
+        from pyovn.diagnostics.model.network.provenance import Copy
 
         return self.database(schema, name), Copy(name)
 
@@ -49,7 +49,7 @@ class HostAccess:
 
     def sources(self, schema: ModuleType, name: str, note: Callable[[str], None]) -> list[Source]:
         """The databases in a file, directory or archive. Raises `CommandError`."""
-        from pyovn.diagnostics.zones.source import LoadedSource
+        from pyovn.diagnostics.model.zones.source import LoadedSource
 
         return [LoadedSource(name, schema.SCHEMA, self.database(schema, name))]
 

@@ -13,7 +13,7 @@ from pyovn.cli.why.servers import ServedDatabase
 from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
-from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.model.network.errors import Unclear
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -23,13 +23,13 @@ if TYPE_CHECKING:
 
     from pyovn.cli.client import Client, Connect, Writer
     from pyovn.cli.zones import ZoneNetwork, Zones
-    from pyovn.diagnostics.database.fetch import Fetch
-    from pyovn.diagnostics.explain.result import Answer
-    from pyovn.diagnostics.network.outside_model import Outside
-    from pyovn.diagnostics.network.provenance import Copy, Provenance
-    from pyovn.diagnostics.network.view import ReadNetwork
-    from pyovn.diagnostics.policy.preview import Preview
-    from pyovn.diagnostics.zones.source import Source
+    from pyovn.diagnostics.engine.explain.result import Answer
+    from pyovn.diagnostics.model.database.fetch import Fetch
+    from pyovn.diagnostics.model.network.outside_model import Outside
+    from pyovn.diagnostics.model.network.provenance import Copy, Provenance
+    from pyovn.diagnostics.model.network.view import ReadNetwork
+    from pyovn.diagnostics.model.zones.source import Source
+    from pyovn.diagnostics.tools.policy.preview import Preview
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.client.local import Local
 
@@ -75,7 +75,7 @@ class _ZoneNameWriter:
         self._writer = writer
 
     def write(self, text: str, /) -> None:
-        from pyovn.diagnostics.zones.join import unmarked
+        from pyovn.diagnostics.model.zones.join import unmarked
 
         self._writer.write(unmarked(text))
 
@@ -192,7 +192,7 @@ class QuestionRun:
         return self.checked(self._network_of_one_zone())
 
     def _network_of_one_zone(self) -> ReadNetwork:
-        from pyovn.diagnostics.database.fetch import typed
+        from pyovn.diagnostics.model.database.fetch import typed
 
         if self._is_compiled_here():
             return self._new_network(*self.copy().fetches)
@@ -207,7 +207,7 @@ class QuestionRun:
         return self._new_network(northbound, southbound)
 
     def _new_network(self, northbound: Fetch, southbound: Fetch) -> ReadNetwork:
-        from pyovn.diagnostics.network.view import ReadNetwork
+        from pyovn.diagnostics.model.network.view import ReadNetwork
 
         return ReadNetwork(northbound, southbound, outside=self.outside(), provenance=self._provenance())
 
@@ -220,7 +220,7 @@ class QuestionRun:
         result = ask(network)
         if not network.differing or self.bundle or not self._provenance().is_live:
             return result
-        from pyovn.diagnostics.comparison.differences import differences
+        from pyovn.diagnostics.engine.comparison.differences import differences
 
         def differences_in(state: ReadNetwork) -> set[tuple[str, object]]:
             return {
@@ -242,7 +242,7 @@ class QuestionRun:
         reach_packages()
         from pyovn.cli.copies import selected, unchecked, whole_tables
         from pyovn.cli.zones import Zones
-        from pyovn.diagnostics.zones.source import LoadedSource
+        from pyovn.diagnostics.model.zones.source import LoadedSource
         from pyovn.schemas import nb, sb
 
         sources: list[Source] = []
@@ -298,10 +298,10 @@ class QuestionRun:
     def outside(self) -> Outside:
         """The user's entries for the model of the outside."""
         reach_packages()
-        from pyovn.diagnostics.network.outside_model import DEFAULTS
+        from pyovn.diagnostics.model.network.outside_model import DEFAULTS
 
         if "outside" in self.options and self._outside is None:
-            from pyovn.diagnostics.outside.file import parse_outside
+            from pyovn.diagnostics.model.outside.file import parse_outside
 
             self._outside = parse_outside(self.options["outside"], self.host.read(self.options["outside"]))
         return self._outside or DEFAULTS
@@ -310,14 +310,14 @@ class QuestionRun:
         """Note a newer release, and warn about the user's entries that refer to nothing in a network. Raises `Unclear`
         if the databases do not belong together.
         """
-        from pyovn.diagnostics.database.versions import note_on
-        from pyovn.diagnostics.network.releases import require_one_network
+        from pyovn.diagnostics.model.database.versions import note_on
+        from pyovn.diagnostics.model.network.releases import require_one_network
 
         require_one_network(network.northbound.fetch, network.southbound.fetch)
         if network.newer_release:
             self.note(note_on(network.newer_release))
         if "outside" in self.options:
-            from pyovn.diagnostics.outside.file import unused_entries
+            from pyovn.diagnostics.model.outside.file import unused_entries
 
             for warning in unused_entries(network):
                 self.err.write(printable(f"pyovn: warning: {self.options['outside']}: {warning}") + "\n")
@@ -341,7 +341,7 @@ class QuestionRun:
         return self._files[database]
 
     def _origin(self, database: str) -> Copy:
-        from pyovn.diagnostics.network.provenance import Copy
+        from pyovn.diagnostics.model.network.provenance import Copy
 
         remote = self.remote(database)
         if not is_file(remote):
@@ -350,13 +350,13 @@ class QuestionRun:
         return origin
 
     def _provenance(self) -> Provenance:
-        from pyovn.diagnostics.network.provenance import Provenance
+        from pyovn.diagnostics.model.network.provenance import Provenance
 
         return Provenance(self._origin(NORTHBOUND), None if self._is_compiled_here() else self._origin(SOUTHBOUND))
 
     def _file_reader(self, database: str) -> Fetch:
         reach_packages()
-        from pyovn.diagnostics.database.fetch import fetch_in
+        from pyovn.diagnostics.model.database.fetch import fetch_in
 
         return fetch_in(self.file(database))
 
@@ -364,7 +364,7 @@ class QuestionRun:
         """In-memory copies of both databases, whose flows this process compiles. They are made on first use."""
         reach_packages()
         from pyovn.cli.copies import scratch
-        from pyovn.diagnostics.policy.preview import Preview
+        from pyovn.diagnostics.tools.policy.preview import Preview
         from pyovn.schemas import nb, sb
 
         if self._copy is None:

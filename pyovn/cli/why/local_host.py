@@ -8,8 +8,8 @@ from pyovn.core.number import whole_number
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from pyovn.diagnostics.doctor.path import LocalFault
-    from pyovn.diagnostics.explain.result import Answer
+    from pyovn.diagnostics.engine.explain.result import Answer
+    from pyovn.diagnostics.tools.doctor.path import LocalFault
 
 INTERFACE_COLUMNS = ("name", "external_ids", "error", "mtu", "options", "status", "bfd_status")
 
@@ -36,7 +36,7 @@ class LocalHost:
     def add_faults(self, answer: Answer) -> Answer:
         if not self.has_faults():
             return answer
-        from pyovn.diagnostics.doctor.path import with_faults
+        from pyovn.diagnostics.tools.doctor.path import with_faults
 
         return with_faults(answer, self._faults())
 
@@ -52,8 +52,8 @@ class LocalHost:
         system = call.host.system()
         if system is None:
             return []
-        from pyovn.diagnostics.doctor.node import Node
-        from pyovn.diagnostics.doctor.path import local_faults
+        from pyovn.diagnostics.tools.doctor.node import Node
+        from pyovn.diagnostics.tools.doctor.path import local_faults
 
         environment = {**call.env, "OVN_NB_DB": call.remote(NORTHBOUND)}
         options = {**call.options, "nb": "", "sb": call.remote(SOUTHBOUND)}

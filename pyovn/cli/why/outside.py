@@ -9,8 +9,8 @@ from pyovn.cli.client import CommandError
 from pyovn.cli.why.host_access import HostAccess
 from pyovn.cli.why.invocation import OPTIONS_HELP, YES, QuestionRun
 from pyovn.cli.why.text import as_json
-from pyovn.diagnostics.outside.defaults import whole_outside
-from pyovn.diagnostics.outside.file import format_outside
+from pyovn.diagnostics.model.outside.defaults import whole_outside
+from pyovn.diagnostics.model.outside.file import format_outside
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Connect, Writer

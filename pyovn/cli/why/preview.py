@@ -18,18 +18,18 @@ from pyovn.cli.why.text import HEADING, MAX_LINES, as_json, as_text, fields_of, 
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
 from pyovn.core.value import Value, replace
-from pyovn.diagnostics.database.versions import note_on
-from pyovn.diagnostics.explain.listing import TrafficLine
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.outside_model import Outside
-from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.outside.file import parse_outside
-from pyovn.diagnostics.policy.consequences import UNCHANGED, Consequences, FlowChange, consequences
-from pyovn.diagnostics.policy.dependencies import Dependency
-from pyovn.diagnostics.policy.difference import TrafficChange
-from pyovn.diagnostics.policy.expectations import CheckResult, Expectation, parse_expectations
-from pyovn.diagnostics.policy.gate import Gate
-from pyovn.diagnostics.policy.preview import Preview
+from pyovn.diagnostics.engine.explain.listing import TrafficLine
+from pyovn.diagnostics.model.database.versions import note_on
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.network.outside_model import Outside
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.model.outside.file import parse_outside
+from pyovn.diagnostics.tools.policy.consequences import UNCHANGED, Consequences, FlowChange, consequences
+from pyovn.diagnostics.tools.policy.dependencies import Dependency
+from pyovn.diagnostics.tools.policy.difference import TrafficChange
+from pyovn.diagnostics.tools.policy.expectations import CheckResult, Expectation, parse_expectations
+from pyovn.diagnostics.tools.policy.gate import Gate
+from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import tables_of

@@ -13,29 +13,29 @@ from pyovn.cli.why.replies import SERVICES, about_pair
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
 from pyovn.core.value import replace
-from pyovn.diagnostics.database.fetch import typed
-from pyovn.diagnostics.doctor.node import TLS_OPTIONS, Node
-from pyovn.diagnostics.doctor.probe_host import NodeProbeHost
-from pyovn.diagnostics.endpoints.groups import is_name, single_end
-from pyovn.diagnostics.endpoints.lookup import unknown_name
-from pyovn.diagnostics.explain.answer import is_one_kind, traffic_of
-from pyovn.diagnostics.explain.question import PacketKind, Question, kind_of
-from pyovn.diagnostics.explain.size import with_size
-from pyovn.diagnostics.network.errors import CannotCheck, Unclear
-from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.probe.asking import Asked, probe_question
-from pyovn.diagnostics.probe.outcome import Outcome, with_outcome
-from pyovn.diagnostics.probe.plan import sending_port
-from pyovn.diagnostics.probe.southbound_only import fetch_among, rows_of_sender, without_rows
+from pyovn.diagnostics.engine.explain.answer import is_one_kind, traffic_of
+from pyovn.diagnostics.engine.explain.question import PacketKind, Question, kind_of
+from pyovn.diagnostics.engine.explain.size import with_size
+from pyovn.diagnostics.model.database.fetch import typed
+from pyovn.diagnostics.model.endpoints.groups import is_name, single_end
+from pyovn.diagnostics.model.endpoints.lookup import unknown_name
+from pyovn.diagnostics.model.network.errors import CannotCheck, Unclear
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.tools.doctor.node import TLS_OPTIONS, Node
+from pyovn.diagnostics.tools.doctor.probe_host import NodeProbeHost
+from pyovn.diagnostics.tools.probe.asking import Asked, probe_question
+from pyovn.diagnostics.tools.probe.outcome import Outcome, with_outcome
+from pyovn.diagnostics.tools.probe.plan import sending_port
+from pyovn.diagnostics.tools.probe.southbound_only import fetch_among, rows_of_sender, without_rows
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.packet.flow import UDP
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas.vswitch_settings import HostIds
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.doctor.system import System
-    from pyovn.diagnostics.explain.probe_result import ProbeResult
-    from pyovn.diagnostics.explain.result import Answer
+    from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
+    from pyovn.diagnostics.engine.explain.result import Answer
+    from pyovn.diagnostics.tools.doctor.system import System
 
 SIZES = range(68, 65536)
 _CONFLICTS = {"size": ("history", "backup", "packets"), "probe": ("history", "backup", "packets", "no-hosts")}

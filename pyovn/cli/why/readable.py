@@ -10,16 +10,16 @@ from typing import TYPE_CHECKING
 
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
-from pyovn.diagnostics.endpoints.directory import directory_for, directory_of
-from pyovn.diagnostics.endpoints.prose import renamed, words_in
-from pyovn.diagnostics.endpoints.shown import has_cloud_port
-from pyovn.diagnostics.explain.result import Answer, Hop
-from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.engine.explain.result import Answer, Hop
+from pyovn.diagnostics.model.endpoints.directory import directory_for, directory_of
+from pyovn.diagnostics.model.endpoints.prose import renamed, words_in
+from pyovn.diagnostics.model.endpoints.shown import has_cloud_port
+from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.ovsdb.data.types import is_uuid
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.explain.listing import TrafficTable
-    from pyovn.diagnostics.policy.expectations import CheckResult
+    from pyovn.diagnostics.engine.explain.listing import TrafficTable
+    from pyovn.diagnostics.tools.policy.expectations import CheckResult
 
 MAX_CHANGES = 6
 _SENTENCES = ("source", "destination", "sentence", "effect", "fork_doubt")

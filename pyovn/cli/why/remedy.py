@@ -22,16 +22,16 @@ from pyovn.cli.why.side_effects import ALSO_RESTORES, side_effects
 from pyovn.cli.why.text import MAX_NAMES, TESTING
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
-from pyovn.diagnostics.database.versions import KNOWN
-from pyovn.diagnostics.endpoints.lookup import owners
-from pyovn.diagnostics.explain.outdated import NOT_COMPILED
-from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer
-from pyovn.diagnostics.network.addresses import is_private
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.policy.consequences import OTHER_ZONES, Consequences, consequences
-from pyovn.diagnostics.policy.difference import TrafficChange
-from pyovn.diagnostics.policy.preview import Preview
+from pyovn.diagnostics.engine.explain.outdated import NOT_COMPILED
+from pyovn.diagnostics.engine.explain.result import OTHER_ZONE, Answer
+from pyovn.diagnostics.model.database.versions import KNOWN
+from pyovn.diagnostics.model.endpoints.lookup import owners
+from pyovn.diagnostics.model.network.addresses import is_private
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.tools.policy.consequences import OTHER_ZONES, Consequences, consequences
+from pyovn.diagnostics.tools.policy.difference import TrafficChange
+from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.schemas import nb
 
 MAX_COMMANDS = 12

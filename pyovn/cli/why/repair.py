@@ -10,9 +10,9 @@ from pyovn.catalogue.fix import is_testable, notes_of
 from pyovn.cli.why.remedy import apply_fixes, with_other_traffic, with_tested_fix
 from pyovn.cli.why.text import TESTING
 from pyovn.core.value import replace
-from pyovn.diagnostics.explain.result import Answer, Leads, Suggestion, Verdict
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.policy.preview import Preview
+from pyovn.diagnostics.engine.explain.result import Answer, Leads, Suggestion, Verdict
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.tools.policy.preview import Preview
 
 _NO_LEADS = Leads()
 

@@ -11,21 +11,21 @@ from pyovn.cli.why.readable import readable_answer, readable_table
 from pyovn.cli.why.reply import Reply
 from pyovn.cli.why.text import COPYING, MAX_NAMES, answer_lines, as_json, as_text, table_lines
 from pyovn.core.value import replace
-from pyovn.diagnostics.database.fetch import with_sessions
-from pyovn.diagnostics.database.sessions import Sessions
-from pyovn.diagnostics.endpoints.groups import is_name, single_end
-from pyovn.diagnostics.endpoints.lookup import End
-from pyovn.diagnostics.explain.answer import about_deleted_port, decide, is_one_kind, traffic_of
-from pyovn.diagnostics.explain.question import Question, kind_of
-from pyovn.diagnostics.explain.result import Answer, Verdict
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.liveness import sessions
-from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.engine.explain.answer import about_deleted_port, decide, is_one_kind, traffic_of
+from pyovn.diagnostics.engine.explain.question import Question, kind_of
+from pyovn.diagnostics.engine.explain.result import Answer, Verdict
+from pyovn.diagnostics.model.database.fetch import with_sessions
+from pyovn.diagnostics.model.database.sessions import Sessions
+from pyovn.diagnostics.model.endpoints.groups import is_name, single_end
+from pyovn.diagnostics.model.endpoints.lookup import End
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.network.liveness import sessions
+from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import vswitch
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.policy.preview import Preview
+    from pyovn.diagnostics.tools.policy.preview import Preview
 
 SERVICES = ("dhcp", "dns", "metadata")
 SEARCH_HISTORY = "the rows do not show a fix; if this has worked before, add --history to find the change that broke it"
@@ -82,7 +82,7 @@ def answer_to(
 
     is_service = destination in SERVICES and not traffic_words and not is_name(network, destination)
     if is_name_query or is_service:
-        from pyovn.diagnostics.explain.services import about_service
+        from pyovn.diagnostics.engine.explain.services import about_service
 
         return about_service(question, destination, *traffic_words)
 
@@ -100,7 +100,7 @@ def _with_passing_traffic(question: Question, answer: Answer) -> Answer:
     is_only_from_twin = bool(answer.pipeline) and not answer.way
     if answer.verdict is Verdict.UNKNOWN or is_for_other_address or is_only_from_twin:
         return answer
-    from pyovn.diagnostics.explain.listing import passing
+    from pyovn.diagnostics.engine.explain.listing import passing
 
     return replace(answer, passes=passing(question))
 
@@ -235,8 +235,8 @@ def about_groups(
     amend: Callable[[Answer], Answer] = lambda example: example,
 ) -> Reply:
     """Answer a question about groups with a table of the pairs that can reach each other."""
-    from pyovn.diagnostics.explain.listing import table_of
-    from pyovn.diagnostics.explain.survey import SurveyTerms
+    from pyovn.diagnostics.engine.explain.listing import table_of
+    from pyovn.diagnostics.engine.explain.survey import SurveyTerms
 
     if "pipeline" in options:
         raise Unclear("--pipeline needs two single endpoints and one kind of packet")

@@ -11,18 +11,18 @@ from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from pyovn.cli.why.replies import about_pair
-from pyovn.diagnostics.database.fetch import Fetch, fetch_in, with_sessions
-from pyovn.diagnostics.database.memory import KEPT_ROWS, RowListCache
-from pyovn.diagnostics.database.sessions import Sessions
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.provenance import Copy, Provenance
-from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.model.database.fetch import Fetch, fetch_in, with_sessions
+from pyovn.diagnostics.model.database.memory import KEPT_ROWS, RowListCache
+from pyovn.diagnostics.model.database.sessions import Sessions
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.network.provenance import Copy, Provenance
+from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb, sb
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.policy.preview import Preview
+    from pyovn.diagnostics.tools.policy.preview import Preview
     from pyovn.northd.northd import Northd
 
 
@@ -52,7 +52,7 @@ def with_tested_fix(compiler: Northd, remotes: Sequence[str], request: str) -> s
     the fix.
     """
     from pyovn.cli.copies import copy_of
-    from pyovn.diagnostics.policy.preview import Preview
+    from pyovn.diagnostics.tools.policy.preview import Preview
 
     # The fork ends soon, and a collection would make it copy the memory of the whole daemon.
     gc.disable()

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from shlex import join
 from typing import TYPE_CHECKING
 
-from pyovn.diagnostics.explain.result import Answer, Verdict
+from pyovn.diagnostics.engine.explain.result import Answer, Verdict
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.explain.listing import TrafficTable
+    from pyovn.diagnostics.engine.explain.listing import TrafficTable
 
 Section = tuple[str, Sequence[str]]
 """A label of an answer, such as `fix`, and its lines."""

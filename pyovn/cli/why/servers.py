@@ -12,8 +12,8 @@ if TYPE_CHECKING:
     from typing import Any
 
     from pyovn.cli.client import Client
-    from pyovn.diagnostics.database.fetch import Fetch
-    from pyovn.diagnostics.database.rows import RowChange
+    from pyovn.diagnostics.model.database.fetch import Fetch
+    from pyovn.diagnostics.model.database.rows import RowChange
     from pyovn.ovsdb.row import Table
 
 GROUP = "logical_dp_group"
@@ -176,6 +176,6 @@ def _plain_rows(rows: list[dict[str, Any]], columns: Sequence[str]) -> list[dict
 
 def fetch_through(client: Client, database: str, clock: Callable[[], float] = float) -> Fetch:
     """Reads a database by `select` operations."""
-    from pyovn.diagnostics.database.fetch import typed
+    from pyovn.diagnostics.model.database.fetch import typed
 
     return typed(ServedDatabase(client, database, clock).fetch)

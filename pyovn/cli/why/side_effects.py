@@ -6,10 +6,10 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from pyovn.core.listing import some_of
-from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, owners
-from pyovn.diagnostics.explain.listing import TrafficLine
-from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.policy.difference import ChangeKind, TrafficChange
+from pyovn.diagnostics.engine.explain.listing import TrafficLine
+from pyovn.diagnostics.model.endpoints.lookup import INTERNET, NEIGHBOR, owners
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.tools.policy.difference import ChangeKind, TrafficChange
 
 ALSO_RESTORES = "it also restores all other traffic that the logical network allows and the same fault stops"
 """Other traffic is compared without the hosts, so it shows no difference for a fault of a host or its

@@ -12,11 +12,11 @@ from pyovn.catalogue.fix import Fix, northbound_changes
 from pyovn.cli.why.scope import Section, scope_section, table_scope_section
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
-from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer, Hop, Verdict
+from pyovn.diagnostics.engine.explain.result import OTHER_ZONE, Answer, Hop, Verdict
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
-    from pyovn.diagnostics.policy.expectations import CheckResult
+    from pyovn.diagnostics.engine.explain.listing import TrafficLine, TrafficTable
+    from pyovn.diagnostics.tools.policy.expectations import CheckResult
 
 MAX_NAMES = 4
 MAX_LINES = 12

@@ -8,8 +8,8 @@ from zlib import crc32
 
 from pyovn.catalogue.releases import upgrade_in_copy
 from pyovn.cli.copies import scratch
-from pyovn.diagnostics.network.outside_model import Outside
-from pyovn.diagnostics.outside.defaults import whole_outside
+from pyovn.diagnostics.model.network.outside_model import Outside
+from pyovn.diagnostics.model.outside.defaults import whole_outside
 from pyovn.lab.cloud_copy.network import CENTRAL_ADDRESS, CloudCopy
 from pyovn.lab.mistake import Mistake
 from pyovn.lab.saved.file import FORMAT, VERSION, SavedCopy, SavedLab, SavedMachine

@@ -10,12 +10,12 @@ from contextlib import suppress
 from functools import partial
 from ipaddress import IPv4Address, ip_address
 
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.endpoints.directory import directory_of
-from pyovn.diagnostics.endpoints.lookup import resolve
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.outside_model import Outside
-from pyovn.diagnostics.network.view import ReadNetwork, bridge_mappings, segment_of
+from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.endpoints.directory import directory_of
+from pyovn.diagnostics.model.endpoints.lookup import resolve
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.network.outside_model import Outside
+from pyovn.diagnostics.model.network.view import ReadNetwork, bridge_mappings, segment_of
 from pyovn.lab.addressing import Subnet
 from pyovn.lab.cloud import binding, listed
 from pyovn.lab.cloud_copy.hiding import HidingReplica

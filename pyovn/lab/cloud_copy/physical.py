@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from ipaddress import ip_address, ip_interface
 
-from pyovn.diagnostics.endpoints.lookup import INTERNET
-from pyovn.diagnostics.network.outside_model import Interface, Outside, Router
+from pyovn.diagnostics.model.endpoints.lookup import INTERNET
+from pyovn.diagnostics.model.network.outside_model import Interface, Outside, Router
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.lan import Lan
 from pyovn.lab.names import OUTSIDE, is_name

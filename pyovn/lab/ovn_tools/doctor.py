@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 from pyovn.cli import doctor as command_line
 from pyovn.cli.client import Target, Unreachable
 from pyovn.cli.why.servers import ServedDatabase
-from pyovn.diagnostics.database.fetch import PlainFetch
-from pyovn.diagnostics.doctor.system import CannotCheck, Device, Exit
-from pyovn.diagnostics.probe.host import Pattern, Watched
+from pyovn.diagnostics.model.database.fetch import PlainFetch
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Device, Exit
+from pyovn.diagnostics.tools.probe.host import Pattern, Watched
 from pyovn.lab.devices import FORWARDING
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.probe_capture import NodeCapture, device_of

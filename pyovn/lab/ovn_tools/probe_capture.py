@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from functools import partial
 
-from pyovn.diagnostics.network.errors import CannotCheck
-from pyovn.diagnostics.probe.host import Frame, Pattern, Watched
+from pyovn.diagnostics.model.network.errors import CannotCheck
+from pyovn.diagnostics.tools.probe.host import Frame, Pattern, Watched
 from pyovn.lab import capture
 from pyovn.lab.guest.device import Device
 from pyovn.lab.node import Node

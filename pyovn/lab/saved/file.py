@@ -7,7 +7,7 @@ from typing import Any, Literal
 import msgspec
 from msgspec import Struct
 
-from pyovn.diagnostics.network.outside_model import Outside
+from pyovn.diagnostics.model.network.outside_model import Outside
 from pyovn.lab.mistake import Mistake
 
 FORMAT = "pyovn lab"

@@ -13,9 +13,9 @@ from types import ModuleType
 from pyovn.command_io.database_copy import database_from
 from pyovn.core.paths import ovs_paths
 from pyovn.daemons.link import Service, listen_on
-from pyovn.diagnostics.map.metrics import metrics
-from pyovn.diagnostics.map.site import Site
-from pyovn.diagnostics.map.view import View
+from pyovn.diagnostics.tools.map.metrics import metrics
+from pyovn.diagnostics.tools.map.site import Site
+from pyovn.diagnostics.tools.map.view import View
 from pyovn.lab.cloud import Cloud
 from pyovn.ovsdb.store import Store
 from pyovn.programs.subcommands.map import LOOPBACK, Questions

@@ -34,17 +34,17 @@ from pyovn.core.tls_settings import settings_from
 from pyovn.core.value import replace
 from pyovn.daemons.link import Link, Service, listen_on, remotes_of
 from pyovn.daemons.real.program import shown
-from pyovn.diagnostics.database.fetch import Fetch, fetch_in
-from pyovn.diagnostics.explain.answer import answer
-from pyovn.diagnostics.explain.result import Answer
-from pyovn.diagnostics.map.metrics import metrics
-from pyovn.diagnostics.map.site import Site, Then
-from pyovn.diagnostics.map.view import View, refusal
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.provenance import Copy, Provenance
-from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.policy.preview import Preview
-from pyovn.diagnostics.zones.join import unmarked
+from pyovn.diagnostics.engine.explain.answer import answer
+from pyovn.diagnostics.engine.explain.result import Answer
+from pyovn.diagnostics.model.database.fetch import Fetch, fetch_in
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.network.provenance import Copy, Provenance
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.model.zones.join import unmarked
+from pyovn.diagnostics.tools.map.metrics import metrics
+from pyovn.diagnostics.tools.map.site import Site, Then
+from pyovn.diagnostics.tools.map.view import View, refusal
+from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.northd.problems.finder import SB_TABLES
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import Interest

@@ -20,10 +20,10 @@ from pyovn.core.printable import printable
 from pyovn.core.remote import RemoteError, format_address
 from pyovn.core.tls_settings import TlsSettings
 from pyovn.daemons.link import Service, listen_on
-from pyovn.diagnostics.doctor.node import Node, local_node
-from pyovn.diagnostics.doctor.system import CannotCheck, OutOfTime
-from pyovn.diagnostics.monitoring.collectors import collect
-from pyovn.diagnostics.monitoring.exporter import Exporter
+from pyovn.diagnostics.tools.doctor.node import Node, local_node
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, OutOfTime
+from pyovn.diagnostics.tools.monitoring.collectors import collect
+from pyovn.diagnostics.tools.monitoring.exporter import Exporter
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.tls import Tls
@@ -42,7 +42,7 @@ def main(words: Sequence[str]) -> int:
         if "help" in options:
             sys.stdout.write(USAGE)
         elif "alert-rules" in options:
-            sys.stdout.write(files("pyovn.diagnostics.monitoring").joinpath("alerts.yml").read_text())
+            sys.stdout.write(files("pyovn.diagnostics.tools.monitoring").joinpath("alerts.yml").read_text())
         elif "listen" in options or "port" in options:
             _serve(options)
         elif "name" in options:

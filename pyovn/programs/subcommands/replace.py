@@ -13,8 +13,8 @@ from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, Options, parse_options
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
-from pyovn.diagnostics.doctor.replaced import PREFIXES
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.doctor.replaced import PREFIXES
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.replacement import ReplacementError, steps
 from pyovn.replacement.files import State
 from pyovn.replacement.installation import Installation

@@ -20,9 +20,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from types import ModuleType
 
-    from pyovn.diagnostics.doctor.system import System
-    from pyovn.diagnostics.network.provenance import Copy
-    from pyovn.diagnostics.zones.source import Source
+    from pyovn.diagnostics.model.network.provenance import Copy
+    from pyovn.diagnostics.model.zones.source import Source
+    from pyovn.diagnostics.tools.doctor.system import System
     from pyovn.ovsdb.client.local import Local
     from pyovn.ovsdb.engine.database import Database
     from pyovn.ovsdb.storage.log import Contents

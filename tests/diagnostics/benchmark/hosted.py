@@ -13,8 +13,8 @@ from ipaddress import ip_address, ip_interface
 from itertools import cycle
 from pathlib import Path
 
-from pyovn.diagnostics.network import outside_model as model
-from pyovn.diagnostics.outside.file import format_outside
+from pyovn.diagnostics.model.network import outside_model as model
+from pyovn.diagnostics.model.outside.file import format_outside
 from pyovn.lab import Network
 from pyovn.lab.network import TUTORIALS
 from pyovn.packet import ethernet, ipv4, slot, tcp

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import NamedTuple
 
-from pyovn.diagnostics.network.outside_model import Outside
+from pyovn.diagnostics.model.network.outside_model import Outside
 from pyovn.lab import Network
 from pyovn.packet.flow import ICMP, TCP, UDP
 from pyovn.schemas import nb

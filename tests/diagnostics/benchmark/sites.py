@@ -8,8 +8,8 @@ from random import Random
 
 from msgspec.structs import replace
 
-from pyovn.diagnostics.network import outside_model as model
-from pyovn.diagnostics.outside.file import format_outside
+from pyovn.diagnostics.model.network import outside_model as model
+from pyovn.diagnostics.model.outside.file import format_outside
 from pyovn.packet.address import format_mac
 from tests.diagnostics.benchmark import hosted
 from tests.diagnostics.benchmark.site import OUTSIDE_FILE, Probe, Site

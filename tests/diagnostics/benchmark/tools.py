@@ -10,8 +10,8 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 from pyovn.cli.why.text import as_json
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.policy.consequences import UNKNOWN, Consequences
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.tools.policy.consequences import UNKNOWN, Consequences
 from tests.diagnostics.benchmark.site import OUTSIDE_FILE, Probe, Site
 from tests.diagnostics.reach.cloud_questions import OUTSIDE
 from tests.diagnostics.reach.zones import AllZones

@@ -10,9 +10,9 @@ import pytest
 
 from pyovn.cli.copies import scratch
 from pyovn.core.value import replace
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.endpoints.problems import with_readable_names
-from pyovn.diagnostics.network.liveness import CHECK_COMMAND
+from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.endpoints.problems import with_readable_names
+from pyovn.diagnostics.model.network.liveness import CHECK_COMMAND
 from pyovn.northd.flow import Problem
 from pyovn.programs.subcommands import graph
 from pyovn.schemas import nb

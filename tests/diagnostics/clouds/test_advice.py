@@ -3,7 +3,7 @@
 import pytest
 
 from pyovn.catalogue.fix import Blank, nbctl
-from pyovn.diagnostics.clouds.openstack import OpenStack
+from pyovn.diagnostics.model.clouds.openstack import OpenStack
 
 PORT = "Logical_Switch_Port"
 

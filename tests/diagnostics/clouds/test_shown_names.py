@@ -14,18 +14,18 @@ from pyovn.cli.ctl.records import get_record
 from pyovn.cli.ctl.rows import Rows
 from pyovn.cli.ctl.schema import Schema
 from pyovn.core.value import replace
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.endpoints import directory
-from pyovn.diagnostics.endpoints.directory import COLUMNS
-from pyovn.diagnostics.endpoints.groups import ends_in, find_group, machines_on
-from pyovn.diagnostics.endpoints.lookup import find_end
-from pyovn.diagnostics.endpoints.problems import with_readable_names
-from pyovn.diagnostics.explain.listing import table_of
-from pyovn.diagnostics.explain.survey import SurveyTerms
-from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
-from pyovn.diagnostics.picture.network import picture
-from pyovn.diagnostics.reach.traffic import parse_traffic
-from pyovn.diagnostics.zones.rows import insertions
+from pyovn.diagnostics.engine.explain.listing import table_of
+from pyovn.diagnostics.engine.explain.survey import SurveyTerms
+from pyovn.diagnostics.engine.reach.traffic import parse_traffic
+from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.endpoints import directory
+from pyovn.diagnostics.model.endpoints.directory import COLUMNS
+from pyovn.diagnostics.model.endpoints.groups import ends_in, find_group, machines_on
+from pyovn.diagnostics.model.endpoints.lookup import find_end
+from pyovn.diagnostics.model.endpoints.problems import with_readable_names
+from pyovn.diagnostics.model.network.view import MACHINES, ReadNetwork
+from pyovn.diagnostics.model.zones.rows import insertions
+from pyovn.diagnostics.tools.picture.network import picture
 from pyovn.northd.flow import Problem
 from pyovn.programs.subcommands import inspection
 from pyovn.schemas import nb, sb

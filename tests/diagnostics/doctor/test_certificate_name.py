@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyovn.diagnostics.doctor.daemons import controller
+from pyovn.diagnostics.tools.doctor.daemons import controller
 from tests.diagnostics.doctor.test_kubernetes_node import node_with
 
 SUBJECT = "openssl x509 -noout -subject -nameopt multiline,utf8,-esc_msb -in /host.pem"

@@ -6,9 +6,9 @@ from io import StringIO
 import pytest
 
 from pyovn.cli import doctor
-from pyovn.diagnostics.doctor import next_hop_probes, physical, ports
-from pyovn.diagnostics.doctor.report import result_of
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.doctor import next_hop_probes, physical, ports
+from pyovn.diagnostics.tools.doctor.report import result_of
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from tests.diagnostics.doctor.test_kubernetes_node import DEVICE, fill, node_with
 
 SEGMENTS = [{"datapath": "routed", "options": {"network_name": name}} for name in ("seg1", "seg2")]

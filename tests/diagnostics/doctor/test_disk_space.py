@@ -2,8 +2,8 @@
 
 import pytest
 
-from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.report import examine
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.report import examine
 from tests.diagnostics.doctor.test_metrics import values
 from tests.diagnostics.doctor.test_report import LabSystem
 from tests.diagnostics.why.small_network import in_lab

@@ -12,8 +12,8 @@ from unittest.mock import Mock
 import pytest
 
 from pyovn.command_io.local_system import LocalSystem
-from pyovn.diagnostics.doctor import daemons, mtus, ports
-from pyovn.diagnostics.doctor.system import CannotCheck, Note
+from pyovn.diagnostics.tools.doctor import daemons, mtus, ports
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Note
 from pyovn.lab import load
 from tests.diagnostics.doctor.test_kubernetes_node import node_with
 from tests.diagnostics.why.test_across_hosts import TENANTS, change

@@ -5,10 +5,10 @@ from unittest.mock import Mock
 import pytest
 
 from pyovn.catalogue.hosts import Host
-from pyovn.diagnostics.doctor import next_hops, physical, ports, tunnels
-from pyovn.diagnostics.doctor.listeners import southbound_listeners
-from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.doctor import next_hops, physical, ports, tunnels
+from pyovn.diagnostics.tools.doctor.listeners import southbound_listeners
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import sb, vswitch
 from tests.diagnostics.doctor.test_listeners import LOCAL, Central, unbound

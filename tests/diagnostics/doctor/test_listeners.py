@@ -7,10 +7,10 @@ import json
 
 import pytest
 
-from pyovn.diagnostics.doctor.listeners import relay_listeners, southbound_listeners
-from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.report import examine
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.doctor.listeners import relay_listeners, southbound_listeners
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.report import examine
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.ovsdb.client.cluster_status import parse_cluster_status
 
 CA = "/etc/ovn/pki/switchca"

@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from pyovn.diagnostics.doctor.redundancy import clusters
+from pyovn.diagnostics.tools.doctor.redundancy import clusters
 from pyovn.ovsdb.client.cluster_status import parse_cluster_status
 
 STATUS = """\

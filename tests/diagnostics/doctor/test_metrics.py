@@ -12,10 +12,10 @@ from pyovn.command_io import local_system
 from pyovn.command_io.local_system import LocalSystem
 from pyovn.core.machine import Closed
 from pyovn.core.management import Later
-from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.system import CannotCheck, OutOfTime
-from pyovn.diagnostics.monitoring.collectors import collect
-from pyovn.diagnostics.monitoring.exporter import Exporter
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, OutOfTime
+from pyovn.diagnostics.tools.monitoring.collectors import collect
+from pyovn.diagnostics.tools.monitoring.exporter import Exporter
 from pyovn.programs.subcommands import metrics
 from pyovn.programs.subcommands.metrics import main
 from pyovn.runtime.certificates import read_certificate

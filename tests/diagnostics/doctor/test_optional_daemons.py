@@ -2,9 +2,9 @@
 
 import pytest
 
-from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.report import examine
-from pyovn.diagnostics.doctor.system import CannotCheck, NoAnswer
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.report import examine
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, NoAnswer
 from tests.diagnostics.doctor.test_listeners import Central
 from tests.diagnostics.doctor.test_report import LabSystem
 from tests.diagnostics.why.small_network import in_lab

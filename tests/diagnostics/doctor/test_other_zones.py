@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyovn.diagnostics.doctor import tunnels
+from pyovn.diagnostics.tools.doctor import tunnels
 from tests.diagnostics.doctor.test_kubernetes_node import DEVICE, node_with, problems
 from tests.diagnostics.doctor.test_transit_switches import binding
 

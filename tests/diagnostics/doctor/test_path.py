@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from pyovn.diagnostics.doctor.path import TUNNELS, UNDERLAY, UPLINKS, LocalFault, with_faults
-from pyovn.diagnostics.doctor.system import Finding
-from pyovn.diagnostics.explain.result import Answer, Hop
+from pyovn.diagnostics.engine.explain.result import Answer, Hop
+from pyovn.diagnostics.tools.doctor.path import TUNNELS, UNDERLAY, UPLINKS, LocalFault, with_faults
+from pyovn.diagnostics.tools.doctor.system import Finding
 from tests.diagnostics.why.small_network import in_lab
 
 

@@ -6,11 +6,11 @@ import os
 import pytest
 
 from pyovn.command_io.local_system import LocalSystem
-from pyovn.diagnostics.doctor import port_config, ports, tunnel_probes
-from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.probes import path_mtus
-from pyovn.diagnostics.doctor.report import result_of
-from pyovn.diagnostics.doctor.system import CannotCheck, Device, Exit
+from pyovn.diagnostics.tools.doctor import port_config, ports, tunnel_probes
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.probes import path_mtus
+from pyovn.diagnostics.tools.doctor.report import result_of
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Device, Exit
 from pyovn.lab.ovn_tools.doctor import NodeSystem
 from pyovn.packet.address import parse_mac
 from tests.diagnostics.doctor.test_kubernetes_node import node_with

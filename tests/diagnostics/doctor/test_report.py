@@ -12,13 +12,13 @@ import pytest
 
 from pyovn.cli import doctor
 from pyovn.cli.why.servers import ServedDatabase
-from pyovn.diagnostics.doctor import redundancy
-from pyovn.diagnostics.doctor.daemons import SETTLING_S, central_daemons, local_northd
-from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.probes import path_mtus, tunnel_traffic
-from pyovn.diagnostics.doctor.system import CannotCheck, Device, NoAnswer, finding_from
-from pyovn.diagnostics.doctor.tls_files import certificates
-from pyovn.diagnostics.doctor.tunnel_faults import silent
+from pyovn.diagnostics.tools.doctor import redundancy
+from pyovn.diagnostics.tools.doctor.daemons import SETTLING_S, central_daemons, local_northd
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.probes import path_mtus, tunnel_traffic
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Device, NoAnswer, finding_from
+from pyovn.diagnostics.tools.doctor.tls_files import certificates
+from pyovn.diagnostics.tools.doctor.tunnel_faults import silent
 from pyovn.ovsdb.client.cluster_status import parse_cluster_status
 from pyovn.schemas import vswitch
 from tests.diagnostics.fixes import filled

@@ -9,10 +9,10 @@ from itertools import product
 
 import pytest
 
-from pyovn.diagnostics.doctor.mtus import mtus
-from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.report import result_of
-from pyovn.diagnostics.doctor.routing import bridged_redirects, routed_switches
+from pyovn.diagnostics.tools.doctor.mtus import mtus
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.report import result_of
+from pyovn.diagnostics.tools.doctor.routing import bridged_redirects, routed_switches
 from pyovn.lab import load
 from tests.diagnostics.doctor.test_report import DEVICES, LabSystem
 from tests.diagnostics.fixes import filled

@@ -11,9 +11,9 @@ import pytest
 
 from pyovn.catalogue.fix import blanks_of, command
 from pyovn.command_io.local_system import LocalSystem
-from pyovn.diagnostics.doctor.report import result_of
-from pyovn.diagnostics.doctor.services import restart, restart_switch, start_switch, with_its_options
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.tools.doctor.report import result_of
+from pyovn.diagnostics.tools.doctor.services import restart, restart_switch, start_switch, with_its_options
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding
 from pyovn.lab import load
 
 KOLLA = "/etc/kolla/ovn-northd"

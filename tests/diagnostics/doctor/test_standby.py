@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyovn.diagnostics.doctor.tunnels import _gateway_on_standby
+from pyovn.diagnostics.tools.doctor.tunnels import _gateway_on_standby
 from pyovn.schemas import vswitch
 
 ON_PURPOSE = "Administratively Down"

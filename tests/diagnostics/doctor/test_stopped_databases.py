@@ -6,11 +6,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from pyovn.diagnostics.doctor.daemons import central_daemons, local_northd
-from pyovn.diagnostics.doctor.node import Node, local_node
-from pyovn.diagnostics.doctor.system import CannotCheck
-from pyovn.diagnostics.monitoring import collectors
-from pyovn.diagnostics.monitoring.collectors import daemons
+from pyovn.diagnostics.tools.doctor.daemons import central_daemons, local_northd
+from pyovn.diagnostics.tools.doctor.node import Node, local_node
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.monitoring import collectors
+from pyovn.diagnostics.tools.monitoring.collectors import daemons
 from pyovn.programs.subcommands import metrics
 from tests.diagnostics.doctor.test_listeners import Central
 

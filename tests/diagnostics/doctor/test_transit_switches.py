@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyovn.diagnostics.doctor import tunnels
+from pyovn.diagnostics.tools.doctor import tunnels
 from tests.diagnostics.doctor.test_kubernetes_node import node_with, problems
 
 GATEWAY = {"chassis-redirect-port": "cr-r-ts"}

@@ -14,11 +14,11 @@ from pyovn.cli.graph import OPTIONS, all_zones
 from pyovn.cli.options import parse_options
 from pyovn.cli.why.text import answer_sections
 from pyovn.daemons.link import Service, listen_on
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.explain.answer import answer
-from pyovn.diagnostics.explain.result import Answer, Hop, Row, Verdict
-from pyovn.diagnostics.map.site import Site
-from pyovn.diagnostics.map.view import View
+from pyovn.diagnostics.engine.explain.answer import answer
+from pyovn.diagnostics.engine.explain.result import Answer, Hop, Row, Verdict
+from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.tools.map.site import Site
+from pyovn.diagnostics.tools.map.view import View
 from pyovn.programs.subcommands.why import question_run
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network

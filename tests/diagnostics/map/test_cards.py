@@ -6,11 +6,11 @@ from xml.etree import ElementTree
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pyovn.diagnostics.map.canvas import ROOM
-from pyovn.diagnostics.map.lettering import elided, width_of
-from pyovn.diagnostics.map.path import Leg, draw_path
-from pyovn.diagnostics.map.topology import draw_topology
-from pyovn.diagnostics.picture.picture import Element, Link, Picture, Rule, RuleSet, ShownPort
+from pyovn.diagnostics.tools.map.canvas import ROOM
+from pyovn.diagnostics.tools.map.lettering import elided, width_of
+from pyovn.diagnostics.tools.map.path import Leg, draw_path
+from pyovn.diagnostics.tools.map.topology import draw_topology
+from pyovn.diagnostics.tools.picture.picture import Element, Link, Picture, Rule, RuleSet, ShownPort
 from pyovn.northd.flow import Problem
 
 

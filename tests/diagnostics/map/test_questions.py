@@ -9,7 +9,7 @@ import pytest
 
 from pyovn.cli.client import Unreachable
 from pyovn.cli.copies import scratch, without_flows
-from pyovn.diagnostics.map.view import View
+from pyovn.diagnostics.tools.map.view import View
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.programs.subcommands import map as program
 from pyovn.schemas import nb, sb

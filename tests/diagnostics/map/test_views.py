@@ -8,15 +8,15 @@ from xml.etree import ElementTree
 import pytest
 
 from pyovn.cli.why.text import answer_sections
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.explain.answer import answer
-from pyovn.diagnostics.explain.result import Answer
-from pyovn.diagnostics.map.content import content
-from pyovn.diagnostics.map.parts import Parts
-from pyovn.diagnostics.map.search import Index
-from pyovn.diagnostics.map.view import View
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.picture.picture import Element, Link, Picture, Rule, RuleSet, ShownPort
+from pyovn.diagnostics.engine.explain.answer import answer
+from pyovn.diagnostics.engine.explain.result import Answer
+from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.tools.map.content import content
+from pyovn.diagnostics.tools.map.parts import Parts
+from pyovn.diagnostics.tools.map.search import Index
+from pyovn.diagnostics.tools.map.view import View
+from pyovn.diagnostics.tools.picture.picture import Element, Link, Picture, Rule, RuleSet, ShownPort
 from pyovn.northd.flow import Problem
 from pyovn.schemas import nb
 from tests.diagnostics.picture.networks import ROUTED, Databases

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.diagnostics.explain.listing import table_of
-from pyovn.diagnostics.explain.survey import SurveyTerms
-from pyovn.diagnostics.outside.defaults import whole_outside
-from pyovn.diagnostics.outside.file import format_outside, parse_outside
-from pyovn.diagnostics.reach.traffic import parse_traffic
+from pyovn.diagnostics.engine.explain.listing import table_of
+from pyovn.diagnostics.engine.explain.survey import SurveyTerms
+from pyovn.diagnostics.engine.reach.traffic import parse_traffic
+from pyovn.diagnostics.model.outside.defaults import whole_outside
+from pyovn.diagnostics.model.outside.file import format_outside, parse_outside
 from tests.diagnostics.reach.cloud_options import add_options
 from tests.diagnostics.reach.clouds import bring_up, plan_cloud
 from tests.diagnostics.reach.networks import read

@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.outside.file import format_outside, parse_outside
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.outside.file import format_outside, parse_outside
 from pyovn.lab import load
 from pyovn.lab.topology_file import SMALL
 

@@ -8,8 +8,8 @@ import json
 
 import pytest
 
-from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.outside.file import parse_outside
+from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.outside.file import parse_outside
 from tests.diagnostics.twin.test_pipeline import serving
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
 from tests.diagnostics.why.test_segments import configure

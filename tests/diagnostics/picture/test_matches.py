@@ -4,7 +4,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from pyovn.diagnostics.picture.matches import shortened
+from pyovn.diagnostics.tools.picture.matches import shortened
 
 WEB = "pg_e5de3809_ab6b_58a1_9c2d_0123456789ab"
 DB = "pg_ee3b4afa_b0be_570c_a26e_69f49fdc0cbf"

@@ -8,12 +8,12 @@ from xml.etree import ElementTree
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pyovn.diagnostics.picture.layout import draw
-from pyovn.diagnostics.picture.network import part, picture
-from pyovn.diagnostics.picture.picture import Element, Link, Picture, ShownPort, lines
-from pyovn.diagnostics.picture.style import PICTURE
-from pyovn.diagnostics.picture.svg import svg
-from pyovn.diagnostics.picture.text import text
+from pyovn.diagnostics.tools.picture.layout import draw
+from pyovn.diagnostics.tools.picture.network import part, picture
+from pyovn.diagnostics.tools.picture.picture import Element, Link, Picture, ShownPort, lines
+from pyovn.diagnostics.tools.picture.style import PICTURE
+from pyovn.diagnostics.tools.picture.svg import svg
+from pyovn.diagnostics.tools.picture.text import text
 from pyovn.northd.flow import Problem
 from pyovn.schemas.nb import LogicalSwitch
 from tests.diagnostics.picture.networks import ROUTED, Databases

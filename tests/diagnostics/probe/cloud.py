@@ -11,7 +11,7 @@ import json
 from dataclasses import replace
 from unittest.mock import patch
 
-from pyovn.diagnostics.probe.headers import headers_of
+from pyovn.diagnostics.tools.probe.headers import headers_of
 from pyovn.lab import Network
 from pyovn.lab.ovn_tools.probe_capture import NodeCapture
 from pyovn.lab.underlay import Underlay

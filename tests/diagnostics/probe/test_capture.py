@@ -8,11 +8,11 @@ import pytest
 
 from pyovn.command_io.local_system import LocalSystem
 from pyovn.core.value import replace
-from pyovn.diagnostics.doctor.system import CannotCheck
-from pyovn.diagnostics.network.addresses import address_of
-from pyovn.diagnostics.probe.host import Watched
-from pyovn.diagnostics.probe.packets import DnsQuery, NeighborQuery, Ping, Syn
-from pyovn.diagnostics.probe.session import patterns_for, sighting_of
+from pyovn.diagnostics.model.network.addresses import address_of
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.probe.host import Watched
+from pyovn.diagnostics.tools.probe.packets import DnsQuery, NeighborQuery, Ping, Syn
+from pyovn.diagnostics.tools.probe.session import patterns_for, sighting_of
 from pyovn.packet.address import parse_mac
 from tests.waiting import eventually
 

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from pyovn.diagnostics.doctor.firewall import Datagram, in_iptables, in_nftables
+from pyovn.diagnostics.tools.doctor.firewall import Datagram, in_iptables, in_nftables
 from tests.integration import needs
 
 INCOMING = Datagram("127.0.0.2", "127.0.0.1", 6081, "lo", is_outgoing=False)

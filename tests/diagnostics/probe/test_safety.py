@@ -8,8 +8,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from pyovn.diagnostics.probe import session
-from pyovn.diagnostics.probe.headers import ARP, headers_of, tunneled
+from pyovn.diagnostics.tools.probe import session
+from pyovn.diagnostics.tools.probe.headers import ARP, headers_of, tunneled
 from pyovn.packet import dhcp4, tcp
 from pyovn.packet.address import format_ipv4, parse_mac
 from pyovn.packet.flow import ICMP, TCP
@@ -171,8 +171,12 @@ def test_probes_change_no_flow_and_no_row(net):
 
 
 def test_question_without_the_option_loads_no_probes():
-    modules = "pyovn.cli.why.ask, pyovn.cli.why.replies, pyovn.diagnostics.doctor.report, pyovn.command_io.local_system"
+    modules = (
+        "pyovn.cli.why.ask, pyovn.cli.why.replies, pyovn.diagnostics.tools.doctor.report, pyovn.command_io.local_system"
+    )
     loaded = subprocess.check_output(
         [sys.executable, "-c", f"import sys, {modules}; print(*sys.modules)"], text=True
     ).split()
-    assert {name for name in loaded if name.startswith("pyovn.diagnostics.probe.")} == {"pyovn.diagnostics.probe.fault"}
+    assert {name for name in loaded if name.startswith("pyovn.diagnostics.tools.probe.")} == {
+        "pyovn.diagnostics.tools.probe.fault"
+    }

@@ -14,17 +14,17 @@ from collections import Counter
 from ipaddress import ip_address
 from itertools import permutations, product
 
-from pyovn.diagnostics.endpoints.groups import grouped
-from pyovn.diagnostics.endpoints.lookup import INTERNET, End, find_end
-from pyovn.diagnostics.endpoints.translations import aliases, seen_from_outside
-from pyovn.diagnostics.explain.answer import decide, explain
-from pyovn.diagnostics.explain.question import PacketKind, Question
-from pyovn.diagnostics.explain.survey import SurveyTerms, survey
-from pyovn.diagnostics.explain.unknown import reviewed
-from pyovn.diagnostics.network import outside_model as model
-from pyovn.diagnostics.network.addresses import is_within
-from pyovn.diagnostics.reach.space import holds, subtract
-from pyovn.diagnostics.reach.traffic import CLIENT_PORT, parse_traffic
+from pyovn.diagnostics.engine.explain.answer import decide, explain
+from pyovn.diagnostics.engine.explain.question import PacketKind, Question
+from pyovn.diagnostics.engine.explain.survey import SurveyTerms, survey
+from pyovn.diagnostics.engine.explain.unknown import reviewed
+from pyovn.diagnostics.engine.reach.space import holds, subtract
+from pyovn.diagnostics.engine.reach.traffic import CLIENT_PORT, parse_traffic
+from pyovn.diagnostics.model.endpoints.groups import grouped
+from pyovn.diagnostics.model.endpoints.lookup import INTERNET, End, find_end
+from pyovn.diagnostics.model.endpoints.translations import aliases, seen_from_outside
+from pyovn.diagnostics.model.network import outside_model as model
+from pyovn.diagnostics.model.network.addresses import is_within
 from pyovn.ovsdb.row import defaults_of, table_schema, tables_of
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP, ICMP, TCP, UDP, parse_flow

@@ -6,9 +6,9 @@ from ipaddress import IPv4Address
 from random import Random
 
 from pyovn.cli.why.servers import ServedDatabase
-from pyovn.diagnostics.database.fetch import typed
-from pyovn.diagnostics.network.outside_model import DEFAULTS
-from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.model.database.fetch import typed
+from pyovn.diagnostics.model.network.outside_model import DEFAULTS
+from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.lab import Network
 from pyovn.packet.address import format_mac
 from tests.lab.networks import NODES, Machine, Plan, plan_network

@@ -17,9 +17,9 @@ from pathlib import Path
 from msgspec.structs import force_setattr
 
 from pyovn.command_io.database_copy import read_database
-from pyovn.diagnostics.endpoints.groups import find_groups
-from pyovn.diagnostics.explain.survey import SurveyTerms, survey
-from pyovn.diagnostics.reach.space import subtract
+from pyovn.diagnostics.engine.explain.survey import SurveyTerms, survey
+from pyovn.diagnostics.engine.reach.space import subtract
+from pyovn.diagnostics.model.endpoints.groups import find_groups
 from pyovn.logical.tables import LONGEST
 from pyovn.ovsdb.engine import tabledata
 from pyovn.ovsdb.row import schema_of, table_schema, tables_of

@@ -11,13 +11,13 @@ from random import Random
 
 import pytest
 
-from pyovn.diagnostics.endpoints.groups import grouped
-from pyovn.diagnostics.endpoints.lookup import End
-from pyovn.diagnostics.explain.answer import explain
-from pyovn.diagnostics.explain.question import PacketKind, Question
-from pyovn.diagnostics.explain.survey import Reachability, SurveyTerms, survey
-from pyovn.diagnostics.reach.space import PROTOCOL, Box, holds, members, ranges_of, subtract
-from pyovn.diagnostics.reach.traffic import parse_traffic
+from pyovn.diagnostics.engine.explain.answer import explain
+from pyovn.diagnostics.engine.explain.question import PacketKind, Question
+from pyovn.diagnostics.engine.explain.survey import Reachability, SurveyTerms, survey
+from pyovn.diagnostics.engine.reach.space import PROTOCOL, Box, holds, members, ranges_of, subtract
+from pyovn.diagnostics.engine.reach.traffic import parse_traffic
+from pyovn.diagnostics.model.endpoints.groups import grouped
+from pyovn.diagnostics.model.endpoints.lookup import End
 from pyovn.logical.microflow import parse_microflow
 from pyovn.logical.parser import NO_SCOPE
 from pyovn.packet import slot

@@ -8,15 +8,15 @@ from random import Random
 
 import pytest
 
-from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.reach.flow_index import FlowIndex
-from pyovn.diagnostics.reach.flows import LogicalTable
-from pyovn.diagnostics.reach.matches import match_predicate
-from pyovn.diagnostics.reach.origins import BitSource, Tabulated
-from pyovn.diagnostics.reach.packets import entering
-from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, TARGET, holds
-from pyovn.diagnostics.reach.traffic import BadTraffic, describe, parse_traffic
-from pyovn.diagnostics.reach.values import bits_of, dimension_of, number_at
+from pyovn.diagnostics.engine.reach.flow_index import FlowIndex
+from pyovn.diagnostics.engine.reach.flows import LogicalTable
+from pyovn.diagnostics.engine.reach.matches import match_predicate
+from pyovn.diagnostics.engine.reach.origins import BitSource, Tabulated
+from pyovn.diagnostics.engine.reach.packets import entering
+from pyovn.diagnostics.engine.reach.space import PORT, PROTOCOL, SENDER, TARGET, holds
+from pyovn.diagnostics.engine.reach.traffic import BadTraffic, describe, parse_traffic
+from pyovn.diagnostics.engine.reach.values import bits_of, dimension_of, number_at
+from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.logical.compile import parse_match
 from pyovn.logical.evaluate import evaluate
 from pyovn.logical.lexer import LogicalError

@@ -5,9 +5,9 @@ import random
 import pytest
 
 from pyovn.cli.why import servers
-from pyovn.diagnostics.database.fetch import MANY_CONDITIONS, fetch_in, undone
-from pyovn.diagnostics.database.memory import ROWS_PER_ENTRY, ResultCache, RowListCache
-from pyovn.diagnostics.database.rows import FEW, MANY, FetchedRows
+from pyovn.diagnostics.model.database.fetch import MANY_CONDITIONS, fetch_in, undone
+from pyovn.diagnostics.model.database.memory import ROWS_PER_ENTRY, ResultCache, RowListCache
+from pyovn.diagnostics.model.database.rows import FEW, MANY, FetchedRows
 from pyovn.lab import load
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import Condition, Delete, Insert, Update

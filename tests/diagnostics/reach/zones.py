@@ -23,9 +23,9 @@ from pyovn.cli.why.across_zones import answer_across
 from pyovn.cli.why.invocation import NO, YES
 from pyovn.cli.why.replies import answer_to
 from pyovn.cli.zones import Zones
-from pyovn.diagnostics.network.outside_model import DEFAULTS
-from pyovn.diagnostics.policy.expectations import OK, check, parse_expectations
-from pyovn.diagnostics.zones.source import LoadedSource
+from pyovn.diagnostics.model.network.outside_model import DEFAULTS
+from pyovn.diagnostics.model.zones.source import LoadedSource
+from pyovn.diagnostics.tools.policy.expectations import OK, check, parse_expectations
 from pyovn.logical.tables import Table
 from pyovn.ovsdb.client.local import Local
 from pyovn.packet.flow import ICMP

@@ -8,7 +8,7 @@ import re
 from dataclasses import dataclass, field
 from random import Random
 
-from pyovn.diagnostics.database.fetch import PlainFetch
+from pyovn.diagnostics.model.database.fetch import PlainFetch
 
 _MAC = re.compile(r"\b(?:[0-9a-f]{2}:){5}[0-9a-f]{2}\b")
 _IPV4 = re.compile(r"(?<![\d./])(?:\d{1,3}\.){3}\d{1,3}(?![\d./])")

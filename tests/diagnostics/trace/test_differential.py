@@ -16,8 +16,8 @@ from pyovn.cli.client import Target
 from pyovn.cli.trace import DATABASE, run
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.command_io.ctl import connect, open_switch
-from pyovn.diagnostics.trace.engine import SIMULATIONS
-from pyovn.diagnostics.trace.output import OMITTED
+from pyovn.diagnostics.engine.trace.engine import SIMULATIONS
+from pyovn.diagnostics.engine.trace.output import OMITTED
 from pyovn.logical.actions.balance import FwdGroup
 from tests.controller import networks as of_hosts
 from tests.controller.reference import deployment

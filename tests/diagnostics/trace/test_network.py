@@ -8,8 +8,8 @@ import pytest
 
 from pyovn.cli.trace import DATABASE
 from pyovn.cli.why.servers import fetch_through
-from pyovn.diagnostics.trace.names import Names
-from pyovn.diagnostics.trace.network import Network, UnknownName
+from pyovn.diagnostics.engine.trace.names import Names
+from pyovn.diagnostics.engine.trace.network import Network, UnknownName
 from pyovn.logical.tables import Pipeline
 from pyovn.ovsdb.data.plain import plain
 from tests.diagnostics.trace.recorded import Recorded

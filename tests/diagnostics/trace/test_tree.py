@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.diagnostics.trace.tree import Kind, Node, format_trace
+from pyovn.diagnostics.engine.trace.tree import Kind, Node, format_trace
 
 
 def a_trace() -> list[Node]:

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from pyovn.diagnostics.twin import connection
+from pyovn.diagnostics.engine.twin import connection
 from pyovn.lab import load
 from pyovn.schemas import sb
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
@@ -124,7 +124,7 @@ def test_disagreement_makes_the_answer_unknown(monkeypatch):
     lab.must("node1", "ovn-sbctl set Port_Binding cr-r1-outside tunnel_key=3000")
     lab.wait(1)
     assert ask(lab, "c 172.16.0.1 icmp")[0] == lab.sh("node1", "echo must c 172.16.0.1 | pyovn check -").status == 1
-    monkeypatch.setattr("pyovn.diagnostics.explain.causes.trace.host_faults", lambda question, leg: ())
+    monkeypatch.setattr("pyovn.diagnostics.engine.explain.causes.trace.host_faults", lambda question, leg: ())
     status, answer = ask(lab, "c 172.16.0.1 icmp")
     assert (lab.sh("c", "ping -c 2 172.16.0.1").status, status) == (1, 2)
     assert answer["sentence"] == "the logical flows and the hosts' pipeline disagree"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.diagnostics.policy.difference import Comparison
+from pyovn.diagnostics.tools.policy.difference import Comparison
 from tests.diagnostics.why.small_network import in_lab, restore, snapshot_of
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.path import local_faults
-from pyovn.diagnostics.policy.upstream import OWN_FLOWS
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.path import local_faults
+from pyovn.diagnostics.tools.policy.upstream import OWN_FLOWS
 from pyovn.lab import load
 from pyovn.lab.ovn_tools.doctor import NodeSystem
 from tests.northd.leeway import OUR_FLOWS

@@ -6,9 +6,9 @@ import json
 
 import pytest
 
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.explain.answer import answer
-from pyovn.diagnostics.explain.result import Answer
+from pyovn.diagnostics.engine.explain.answer import answer
+from pyovn.diagnostics.engine.explain.result import Answer
+from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.lab import Network
 from pyovn.ovsdb.client.local import Local
 

@@ -10,12 +10,12 @@ from random import Random
 import pytest
 
 from pyovn.cli.why.check import WatchedNetwork
-from pyovn.diagnostics.endpoints.groups import find_group
-from pyovn.diagnostics.endpoints.translations import balanced, external_addresses
-from pyovn.diagnostics.explain.survey import SurveyTerms, survey
-from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.reach.space import subtract
-from pyovn.diagnostics.reach.traffic import ALL, describe
+from pyovn.diagnostics.engine.explain.survey import SurveyTerms, survey
+from pyovn.diagnostics.engine.reach.space import subtract
+from pyovn.diagnostics.engine.reach.traffic import ALL, describe
+from pyovn.diagnostics.model.endpoints.groups import find_group
+from pyovn.diagnostics.model.endpoints.translations import balanced, external_addresses
+from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.lab import Network
 from tests.diagnostics.reach.networks import plan_gateways, random_acl, read, servers, some_machines
 from tests.diagnostics.why.small_network import type_in

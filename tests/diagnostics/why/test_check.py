@@ -8,8 +8,8 @@ import shlex
 import pytest
 
 from pyovn.cli.why.check import WatchedNetwork
-from pyovn.diagnostics.policy.expectations import NOT_EXAMINED, TRUSTED, check, parse_expectations
-from pyovn.diagnostics.reach.traffic import describe
+from pyovn.diagnostics.engine.reach.traffic import describe
+from pyovn.diagnostics.tools.policy.expectations import NOT_EXAMINED, TRUSTED, check, parse_expectations
 from pyovn.lab import load
 from pyovn.ovsdb.row import replace
 from pyovn.programs.subcommands.why import ThisHost

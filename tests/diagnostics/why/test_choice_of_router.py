@@ -8,7 +8,7 @@ import re
 import pytest
 
 from pyovn.cli.why.check import WatchedNetwork
-from pyovn.diagnostics.policy.expectations import check, parse_expectations
+from pyovn.diagnostics.tools.policy.expectations import check, parse_expectations
 from pyovn.lab import load
 from tests.diagnostics.reach.networks import read, servers
 from tests.diagnostics.why.test_across_hosts import change

@@ -8,8 +8,8 @@ from itertools import permutations
 import pytest
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.diagnostics.explain.result import Answer
-from pyovn.diagnostics.explain.verdict import NO, UNCONFIRMED, UNKNOWN, YES, is_always, judged, verdict_after
+from pyovn.diagnostics.engine.explain.result import Answer
+from pyovn.diagnostics.engine.explain.verdict import NO, UNCONFIRMED, UNKNOWN, YES, is_always, judged, verdict_after
 from pyovn.lab import load
 
 PASSES = Answer("a", "b", "icmp", "a reaches b")

@@ -14,11 +14,11 @@ from pyovn.cli import nbctl
 from pyovn.cli.copies import scratch
 from pyovn.cli.why.remedy import PreviewClient
 from pyovn.command_io.database_copy import CopyError, read_database, read_records
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.explain.answer import answer
-from pyovn.diagnostics.policy.consequences import consequences
-from pyovn.diagnostics.policy.difference import flow_difference
-from pyovn.diagnostics.policy.preview import Preview
+from pyovn.diagnostics.engine.explain.answer import answer
+from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.tools.policy.consequences import consequences
+from pyovn.diagnostics.tools.policy.difference import flow_difference
+from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.northd.northd import Northd
 from pyovn.northd.southbound.flow_table import FlowTable
 from pyovn.ovsdb.foreign import rows_in_database

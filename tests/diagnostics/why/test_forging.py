@@ -12,16 +12,16 @@ from operator import attrgetter
 
 import pytest
 
-from pyovn.diagnostics.endpoints.groups import ends_in, find_group
-from pyovn.diagnostics.explain.listing import lines
-from pyovn.diagnostics.network.ranges import RangeSet
-from pyovn.diagnostics.policy.expectations import check, parse_expectations
-from pyovn.diagnostics.policy.exposure import ExposureTerms, arrivals
-from pyovn.diagnostics.policy.witness import Exposed
-from pyovn.diagnostics.reach.forging import OUTSIDE_ROUTER, Attack
-from pyovn.diagnostics.reach.space import SENDER, members
-from pyovn.diagnostics.reach.traffic import ALL
-from pyovn.diagnostics.reach.values import number_in
+from pyovn.diagnostics.engine.explain.listing import lines
+from pyovn.diagnostics.engine.reach.forging import OUTSIDE_ROUTER, Attack
+from pyovn.diagnostics.engine.reach.space import SENDER, members
+from pyovn.diagnostics.engine.reach.traffic import ALL
+from pyovn.diagnostics.engine.reach.values import number_in
+from pyovn.diagnostics.model.endpoints.groups import ends_in, find_group
+from pyovn.diagnostics.model.network.ranges import RangeSet
+from pyovn.diagnostics.tools.policy.expectations import check, parse_expectations
+from pyovn.diagnostics.tools.policy.exposure import ExposureTerms, arrivals
+from pyovn.diagnostics.tools.policy.witness import Exposed
 from pyovn.lab import load
 from pyovn.packet import slot
 from tests.diagnostics.reach.clouds import bring_up, plan_cloud

@@ -6,9 +6,9 @@ from ipaddress import ip_address
 
 import pytest
 
-from pyovn.diagnostics.endpoints.lookup import find_end
-from pyovn.diagnostics.network.prefixes import ANY_ADDRESS
-from pyovn.diagnostics.policy.watched import watch_of
+from pyovn.diagnostics.model.endpoints.lookup import find_end
+from pyovn.diagnostics.model.network.prefixes import ANY_ADDRESS
+from pyovn.diagnostics.tools.policy.watched import watch_of
 from pyovn.lab import load
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.why.test_across_hosts import TENANTS, change

@@ -20,7 +20,7 @@ from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.options import parse_options
 from pyovn.cli.why import ask
 from pyovn.command_io.database_copy import read_records
-from pyovn.diagnostics.history import search
+from pyovn.diagnostics.tools.history import search
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import schema_of, tables_for
 from pyovn.ovsdb.storage.cluster_file import without_ephemeral

@@ -9,8 +9,8 @@ import pytest
 
 from pyovn.cli.why.check import WatchedNetwork
 from pyovn.cli.why.servers import ServedDatabase
-from pyovn.diagnostics.network.liveness import CHECK_COMMAND
-from pyovn.diagnostics.policy.expectations import SAMPLED, check, parse_expectations
+from pyovn.diagnostics.model.network.liveness import CHECK_COMMAND
+from pyovn.diagnostics.tools.policy.expectations import SAMPLED, check, parse_expectations
 from pyovn.lab import load
 from pyovn.lab.ovn_tools.doctor import NodeSystem
 from pyovn.ovsdb.serving import request, watchers

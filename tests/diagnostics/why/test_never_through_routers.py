@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.diagnostics.reach.forging import OUTSIDE_ROUTER
+from pyovn.diagnostics.engine.reach.forging import OUTSIDE_ROUTER
 from pyovn.lab import load
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
 from tests.diagnostics.why.test_routed_addresses import DROP, SEPARATE_UPLINK

@@ -13,10 +13,10 @@ from pyovn.cli.copies import ReadOnlyClient, scratch
 from pyovn.cli.why.servers import fetch_through
 from pyovn.command_io.ctl import connect
 from pyovn.command_io.database_copy import read_database
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.database.versions import newer_release
-from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.policy.preview import Preview
+from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.database.versions import newer_release
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.northd.northd import Northd
 from pyovn.northd.problems.finder import Finder

@@ -7,7 +7,7 @@ import tarfile
 
 import pytest
 
-from pyovn.diagnostics.reach.matches import actions_of
+from pyovn.diagnostics.engine.reach.matches import actions_of
 from pyovn.logical.tables import Pipeline
 from pyovn.programs.subcommands import why
 from pyovn.schemas import nb, sb

@@ -10,15 +10,15 @@ import os
 import pytest
 
 from pyovn.cli.why.replies import answer_to
-from pyovn.diagnostics.endpoints.lookup import find_end
-from pyovn.diagnostics.explain import answer as answering
-from pyovn.diagnostics.explain.answer import decide, traffic_of
-from pyovn.diagnostics.explain.listing import table_of
-from pyovn.diagnostics.explain.question import Question, kind_of
-from pyovn.diagnostics.explain.survey import SurveyTerms
-from pyovn.diagnostics.explain.verdict import NO, UNCONFIRMED, UNKNOWN, YES
-from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.policy.expectations import check, parse_expectations
+from pyovn.diagnostics.engine.explain import answer as answering
+from pyovn.diagnostics.engine.explain.answer import decide, traffic_of
+from pyovn.diagnostics.engine.explain.listing import table_of
+from pyovn.diagnostics.engine.explain.question import Question, kind_of
+from pyovn.diagnostics.engine.explain.survey import SurveyTerms
+from pyovn.diagnostics.engine.explain.verdict import NO, UNCONFIRMED, UNKNOWN, YES
+from pyovn.diagnostics.model.endpoints.lookup import find_end
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.tools.policy.expectations import check, parse_expectations
 from pyovn.ovsdb.foreign import Origin
 from pyovn.ovsdb.row import replace
 from tests.diagnostics.reach.clouds import bring_up, plan_cloud

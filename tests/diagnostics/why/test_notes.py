@@ -6,9 +6,9 @@ import json
 
 import pytest
 
-from pyovn.diagnostics.endpoints.lookup import INTERNET, find_end
-from pyovn.diagnostics.explain.answer import explain
-from pyovn.diagnostics.explain.question import PacketKind, Question
+from pyovn.diagnostics.engine.explain.answer import explain
+from pyovn.diagnostics.engine.explain.question import PacketKind, Question
+from pyovn.diagnostics.model.endpoints.lookup import INTERNET, find_end
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import vswitch
 from tests.diagnostics.reach.networks import read

@@ -13,11 +13,11 @@ import pytest
 
 from pyovn.cli.nbctl import foresight
 from pyovn.cli.why import preview
-from pyovn.diagnostics.explain.survey import SurveyTerms
-from pyovn.diagnostics.policy import difference
-from pyovn.diagnostics.policy.consequences import NOT_EXAMINED
-from pyovn.diagnostics.policy.matched_traffic import MatchedTraffic
-from pyovn.diagnostics.reach.traffic import describe
+from pyovn.diagnostics.engine.explain.survey import SurveyTerms
+from pyovn.diagnostics.engine.reach.traffic import describe
+from pyovn.diagnostics.tools.policy import difference
+from pyovn.diagnostics.tools.policy.consequences import NOT_EXAMINED
+from pyovn.diagnostics.tools.policy.matched_traffic import MatchedTraffic
 from tests.diagnostics.why.forgers import OUTSIDE, SECOND, Site
 from tests.diagnostics.why.small_network import rows_of, type_in
 

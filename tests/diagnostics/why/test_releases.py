@@ -13,12 +13,12 @@ import pytest
 from pyovn.cli import nbctl
 from pyovn.command_io.ctl import connect
 from pyovn.command_io.database_copy import CopyError, read_database
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.explain.answer import answer
-from pyovn.diagnostics.network.stages import DROPS, stage_named
-from pyovn.diagnostics.reach.condition import NEVER
-from pyovn.diagnostics.reach.conjuncts import conjuncts
-from pyovn.diagnostics.reach.matches import _plain, actions_of
+from pyovn.diagnostics.engine.explain.answer import answer
+from pyovn.diagnostics.engine.reach.condition import NEVER
+from pyovn.diagnostics.engine.reach.conjuncts import conjuncts
+from pyovn.diagnostics.engine.reach.matches import _plain, actions_of
+from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.network.stages import DROPS, stage_named
 from pyovn.logical.tables import Pipeline
 from pyovn.programs.subcommands import graph, why
 from pyovn.schemas import nb, sb

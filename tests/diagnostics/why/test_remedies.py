@@ -9,8 +9,8 @@ import pytest
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.why import remedy, repair
-from pyovn.diagnostics.endpoints.lookup import INTERNET
-from pyovn.diagnostics.explain.causes.permissions import PUBLIC
+from pyovn.diagnostics.engine.explain.causes.permissions import PUBLIC
+from pyovn.diagnostics.model.endpoints.lookup import INTERNET
 from tests.diagnostics.why.small_network import type_in
 
 pytestmark = pytest.mark.ci_only

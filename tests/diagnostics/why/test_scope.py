@@ -17,11 +17,11 @@ import pytest
 from pyovn.cli import nbctl
 from pyovn.cli.copies import scratch
 from pyovn.cli.why.remedy import PreviewClient
-from pyovn.diagnostics.network.ranges import exactly
-from pyovn.diagnostics.policy.consequences import consequences
-from pyovn.diagnostics.policy.difference import Comparison
-from pyovn.diagnostics.policy.preview import Preview
-from pyovn.diagnostics.policy.scope import ALL_PAIRS, Scope
+from pyovn.diagnostics.model.network.ranges import exactly
+from pyovn.diagnostics.tools.policy.consequences import consequences
+from pyovn.diagnostics.tools.policy.difference import Comparison
+from pyovn.diagnostics.tools.policy.preview import Preview
+from pyovn.diagnostics.tools.policy.scope import ALL_PAIRS, Scope
 from pyovn.schemas import nb, sb
 from tests.diagnostics.clouds.test_kinds_of_rows import Northbound
 from tests.diagnostics.reach.clouds import plan_cloud

@@ -6,8 +6,8 @@ import json
 
 import pytest
 
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.explain.on_demand import OnDemand
+from pyovn.diagnostics.engine.explain.on_demand import OnDemand
+from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.northd.problems.contents import problems_at
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.local import Local

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.diagnostics.database.fetch import typed
-from pyovn.diagnostics.explain.answer import answer
+from pyovn.diagnostics.engine.explain.answer import answer
+from pyovn.diagnostics.model.database.fetch import typed
 from tests.diagnostics.reach.networks import servers
 from tests.diagnostics.why.mistakes import GET, PING, PING_IN, PING_OUT
 from tests.diagnostics.why.rare_mistakes import BALANCER

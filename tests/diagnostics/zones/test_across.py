@@ -12,7 +12,7 @@ import pytest
 from pyovn.cli.graph import all_zones
 from pyovn.cli.options import parse_options
 from pyovn.command_io.sources import FileSource
-from pyovn.diagnostics.map.view import View
+from pyovn.diagnostics.tools.map.view import View
 from pyovn.ovsdb.engine.database import Database
 from pyovn.programs.subcommands import map as map_command
 from pyovn.programs.subcommands.why import question_run

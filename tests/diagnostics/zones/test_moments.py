@@ -15,11 +15,11 @@ from random import Random
 import pytest
 
 from pyovn.command_io.database_copy import database_from, read_database
-from pyovn.diagnostics.comparison.differences import all_differences
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.explain.answer import answer
-from pyovn.diagnostics.network.provenance import Copy, Provenance
-from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.engine.comparison.differences import all_differences
+from pyovn.diagnostics.engine.explain.answer import answer
+from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.network.provenance import Copy, Provenance
+from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.ovsdb.client.local import Local
 from pyovn.schemas import nb, sb
 from tests.diagnostics.zones.cluster import Cloud, store
@@ -295,7 +295,9 @@ def test_databases_of_every_release_agree(archive, tmp_path):
 
 
 @pytest.mark.parametrize(
-    "path", sorted(TESTS.glob("diagnostics/clouds/**/*ovnnb_db.db.gz")), ids=lambda path: "/".join(path.parts[-4:])
+    "path",
+    sorted(TESTS.glob("diagnostics/clouds/**/*ovnnb_db.db.gz")),
+    ids=lambda path: "/".join(path.parts[-4:]),
 )
 def test_databases_of_every_cloud_agree(path):
     assert differing(read_database(nb, str(path)), read_database(sb, str(path).replace("ovnnb", "ovnsb"))) == []

@@ -1,0 +1,60 @@
+"""Asks the checks of `pyovn problems` about single rows, so that each of them can explain a lost packet too."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.diagnostics.engine.explain.question import Question
+from pyovn.ovsdb.row import Table, tables_of
+from pyovn.schemas import nb, sb
+
+if TYPE_CHECKING:
+    from pyovn.diagnostics.engine.explain.on_demand import OnDemand
+    from pyovn.northd.flow import Problem
+
+_OF_HOSTS = (sb.Chassis, sb.Encap, sb.PortBinding)
+
+
+def known_faults(
+    question: Question, rows: Iterable[tuple[type[Table], str]], *, with_warnings: bool = False
+) -> list[Evidence]:
+    """The faults of some northbound rows, each given by its table and UUID, in the order of the rows."""
+    # Most answers need no check, and these modules import much of ovn-northd.
+    from pyovn.northd.problems.contents import problems_at
+
+    problems = _engine(question).run(problems_at, dict.fromkeys(rows))
+    if question.network.newer_release:
+        problems = [problem for problem in problems if not problem.unknown]
+    return [_evidence(problem) for problem in dict.fromkeys(problems) if with_warnings or not problem.is_idle]
+
+
+def known_fault(question: Question, row: Table, *columns: str) -> Evidence | None:
+    """The first fault or warning that concerns one of these columns of a row.
+
+    If it blames another row, the column is that row's.
+    """
+    faults = known_faults(question, [(type(row), row.uuid)], with_warnings=True)
+    return next((fault for fault in faults if fault.row and fault.row.column in columns), None)
+
+
+def _engine(question: Question) -> OnDemand:
+    from pyovn.diagnostics.engine.explain.on_demand import OnDemand
+
+    network = question.network
+    if engine := network.checked_rows.get(question.on_hosts):
+        return engine  # type: ignore[no-any-return]
+    fetches = dict.fromkeys(tables_of(nb).values(), network.northbound.fetch)
+    if question.on_hosts:
+        fetches |= dict.fromkeys(_OF_HOSTS, network.southbound.fetch)
+    engine = OnDemand(fetches)
+    # The engine does not follow the changes of a network that is watched.
+    if not network.memory.watching:
+        network.checked_rows[question.on_hosts] = engine
+    return engine
+
+
+def _evidence(problem: Problem) -> Evidence:
+    row = problem.blamed or Row(problem.table, problem.row, problem.column, problem.uuid)
+    return Evidence(problem.text, row, (problem.remedy,) if problem.remedy else (), is_fault=True)

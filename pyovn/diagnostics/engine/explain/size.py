@@ -1,0 +1,84 @@
+"""Applies `pyovn why --size` to an answer: compares a packet's size with the MTUs that the databases and this host
+show.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.core.value import replace
+from pyovn.diagnostics.engine.explain.causes.hosts import own_tunnel
+from pyovn.diagnostics.engine.explain.notes import machine_mtu, overhead
+from pyovn.diagnostics.engine.explain.question import Question
+from pyovn.diagnostics.engine.explain.result import Answer
+from pyovn.diagnostics.engine.explain.verdict import judged
+from pyovn.diagnostics.model.network.hosts import all_hosts
+from pyovn.schemas import nb
+from pyovn.schemas.nb_settings import RouterPortOptions
+
+
+def with_size(question: Question, answer: Answer, size: int) -> Answer:
+    """The answer for IP packets of `size` bytes that must not be fragmented."""
+    if not answer.reached:
+        return answer
+    limits = [*_of_machines(question, size), *_of_routers(question, answer, size), *_of_tunnels(question, answer, size)]
+    sentence = f"{answer.sentence}, with packets of {size} bytes"
+    answer = judged(replace(answer, sentence=sentence, passes=""), limits)
+    if not answer.reached:
+        return replace(answer, depends=(), advice=("send smaller packets, or raise that MTU",))
+    return replace(answer, depends=(*answer.depends, *_assumptions(question, answer, size)))
+
+
+def _of_machines(question: Question, size: int) -> Iterator[Evidence]:
+    mtu = machine_mtu(question, default=0)
+    if 0 < mtu < size:
+        yield Evidence(
+            f"packets of {size} bytes do not fit the MTU {mtu} that DHCP or a device gives to one of the VMs"
+        )
+
+
+def _of_routers(question: Question, answer: Answer, size: int) -> Iterator[Evidence]:
+    names = [
+        name
+        for hop in (*answer.way, *answer.back)
+        if hop.kind == "router"
+        for name in (hop.inport, hop.outport)
+        if name
+    ]
+    for name in dict.fromkeys(names):
+        row = question.northbound.named(nb.LogicalRouterPort, name)
+        mtu = RouterPortOptions.gateway_mtu(row.options) if row else 0
+        if row is None or not 0 < mtu < size:
+            continue
+        sentence = f"packets of {size} bytes exceed the gateway_mtu {mtu} of {name}"
+        column = Row("Logical_Router_Port", name, "options", row.uuid)
+        if RouterPortOptions.gateway_mtu_bypass in row.options:
+            yield Evidence(f"{sentence}, unless they match its gateway_mtu_bypass", column, fate=Fate.PERHAPS_LOST)
+        else:
+            yield Evidence(f"{sentence}; the router tells the sender to use smaller ones", column)
+
+
+def _host_pairs(question: Question, answer: Answer) -> list[tuple[int, int]]:
+    """The numbers of the hosts at the ends of each tunnel of the path."""
+    network = question.network
+    numbers = {host.title: network.host_number(host.uuid) for host in all_hosts(network)} if answer.tunnels else {}
+    return [(numbers[one], numbers[other]) for one, other in answer.tunnels if one in numbers and other in numbers]
+
+
+def _of_tunnels(question: Question, answer: Answer, size: int) -> Iterator[Evidence]:
+    for one, other in _host_pairs(question, answer):
+        row = own_tunnel(question, one, other) or own_tunnel(question, other, one)
+        added = overhead(question, other)
+        if row is not None and row.mtu and row.mtu < size + added:
+            reason = f"it adds {added} bytes, and {row.status.get('tunnel_egress_iface')} has the MTU {row.mtu}"
+            yield Evidence(f"packets of {size} bytes do not fit through the tunnel {row.name}: {reason}")
+
+
+def _assumptions(question: Question, answer: Answer, size: int) -> Iterator[str]:
+    if not machine_mtu(question, default=0):
+        yield f"an MTU of at least {size} in the VMs"
+    if added := max((overhead(question, other) for _, other in _host_pairs(question, answer)), default=0):
+        yield f"an MTU of at least {size + added} between the hosts"
+    if answer.uplinks:
+        yield f"an MTU of at least {size} on the physical network"

@@ -1,0 +1,388 @@
+"""The conntrack actions: their effects on packets, and the entries that they commit for the replies."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from pyovn.diagnostics.engine.reach import connections as ct
+from pyovn.diagnostics.engine.reach import headers
+from pyovn.diagnostics.engine.reach.connections import (
+    CommittedConnection,
+    Ends,
+    Zone,
+    ends_of,
+    put_ends,
+    same_ends,
+    turned,
+)
+from pyovn.diagnostics.engine.reach.mac_hosts import is_flooded, receiving_host
+from pyovn.diagnostics.engine.reach.output import alternatives
+from pyovn.diagnostics.engine.reach.packets import PacketSet
+from pyovn.diagnostics.engine.reach.space import Box, divide, subtract
+from pyovn.diagnostics.engine.reach.values import (
+    HOST,
+    INPORT,
+    OUTPORT,
+    Bits,
+    cases,
+    cut,
+    equal,
+    having,
+    looked_up,
+    same_host,
+    within,
+    write,
+)
+from pyovn.diagnostics.engine.reach.walk import SetWalk, effect
+from pyovn.diagnostics.model.network.addresses import parse_address
+from pyovn.diagnostics.model.network.balancers import hairpin_sources
+from pyovn.diagnostics.model.network.view import ANY_HOST, NO_HOST
+from pyovn.logical.actions import balance, checks, conntrack, flow, learned
+from pyovn.logical.actions.environment import SNAT_ZONE
+from pyovn.logical.actions.reader import subfield_of
+from pyovn.logical.tables import Pipeline
+from pyovn.packet import slot
+from pyovn.schemas.nb_settings import SwitchPortOptions
+
+ACK = 0x10
+_UNKNOWN = ct.NEW | ct.TRACKED
+_UNKNOWN_HOSTS = ((ANY_HOST, NO_HOST),)
+
+
+def _zone(walk: SetWalk, packets: PacketSet, of_router: str) -> Zone:
+    """The conntrack zone that the packets use. A logical switch has one zone for each port, and a router has a DNAT and
+    an SNAT zone; `of_router` selects between those two.
+
+    The zones of routers, of router ports with ACLs and of localnet ports exist separately on each host. A patch port
+    without ACLs has no zone, so packets on their way to it stay in the zone of their input port.
+    """
+    if packets.datapath.is_router:
+        return nat_zone(packets, of_router)
+    for at in (INPORT,) if packets.pipeline is Pipeline.INGRESS else (OUTPORT, INPORT):
+        number = packets.fields[at]
+        port = walk.network.port_at(number)
+        has_acls = port is not None and SwitchPortOptions.enable_router_port_acl in port.options
+        if has_acls or port is None or port.kind != "patch":
+            break
+    is_localnet = port is not None and port.kind == "localnet"
+    host = packets.fields[HOST] if has_acls or is_localnet else ANY_HOST
+    if is_localnet and at == INPORT and host == ANY_HOST:
+        host = receiving_host(walk.network, packets)
+    return packets.datapath.uuid, host, number
+
+
+def nat_zone(packets: PacketSet, of_router: str) -> Zone:
+    """A datapath's DNAT or SNAT zone."""
+    return (
+        packets.datapath.uuid,
+        packets.fields[HOST] if packets.datapath.is_router else ANY_HOST,
+        -2 if of_router == "dnat" else -1,
+    )
+
+
+def _find(
+    packets: PacketSet, zone: Zone, *, translated: bool = False
+) -> Iterator[tuple[PacketSet, CommittedConnection | None, bool]]:
+    """Split packets by conntrack entry, and say whether each part is a reply.
+
+    With `translated`, the packets have already passed NAT.
+    """
+    ends = ends_of(packets.fields)
+    left = packets.boxes
+    for known in packets.connections:
+        if known.zone[0] == zone[0]:
+            for theirs, is_reply in ((known.answer, True), (turned(known.answer) if translated else known.sent, False)):
+                if is_reply and _has_begun(packets, known):
+                    continue
+                boxes = same_ends(theirs, ends, equal(known.zone[2], zone[2], left)[0])[0]
+                boxes = _on_same_host(packets, known.zone[1], zone[1], boxes) if boxes else boxes
+                if boxes:
+                    yield packets.copy(boxes), known, is_reply
+                    left = [] if boxes is left else subtract(left, boxes)
+    if left:
+        yield packets.copy(left), None, False
+
+
+def _on_same_host(packets: PacketSet, one: Bits, other: Bits, boxes: list[Box]) -> list[Box]:
+    """The packets for which two zones are on the same host.
+
+    In a switch, a zone on an unknown host may be on any host.
+    """
+    same, different = same_host(one, other, boxes)
+    if not different or packets.datapath.is_router:
+        return same
+    for host in (one, other):
+        unknown, different = within(host, _UNKNOWN_HOSTS, different)
+        same = same + unknown
+    return same
+
+
+def _has_begun(packets: PacketSet, connection: CommittedConnection) -> bool:
+    """Whether these are the first packets of `connection`, to which a router has just applied DNAT.
+
+    If they hairpin to their sender, they would otherwise be mistaken for replies.
+    """
+    is_translated = packets.datapath.is_router and packets.fields[slot.CT_STATE] == _UNKNOWN | ct.DNAT
+    return is_translated and connection.sent == tuple(packets.fields[at] for at in ct.ORIGINAL)
+
+
+def _track(packets: PacketSet, state: int, connection: CommittedConnection | None) -> None:
+    """Set the packets' conntrack metadata."""
+    fields = packets.fields
+    fields[slot.CT_STATE], fields[slot.NW_FRAG] = state | ct.TRACKED, fields[slot.NW_FRAG] and headers.AS_TRACKED
+    fields[slot.CT_MARK], fields[slot.CT_LABEL] = (connection.mark, connection.label) if connection else (0, 0)
+    for at, value in zip(ct.ORIGINAL, connection.sent if connection else ends_of(fields)):
+        fields[at] = value
+
+
+def _look_up(packets: PacketSet, zone: Zone, *, nat: bool) -> Iterator[PacketSet]:
+    """The packets after a conntrack look-up. With `nat`, their connection's translation is applied."""
+    packets.gone = True
+    for part, known, is_reply in _find(packets, zone):
+        if known is None:
+            yield from _unknown(part)
+            continue
+        if is_reply:
+            state = ct.ESTABLISHED | ct.REPLY
+        elif part.fields[slot.TCP_FLAGS] == ACK:
+            state = ct.ESTABLISHED
+        else:
+            state = ct.NEW
+        if is_reply:
+            part.connections = tuple(
+                each._replace(is_answered=True) if each is known else each for each in part.connections
+            )
+        elif state == ct.ESTABLISHED and known.is_half_open:
+            state = ct.INVALID
+        if nat and known.answer != turned(known.sent):
+            before, after = (known.answer, turned(known.sent)) if is_reply else (known.sent, turned(known.answer))
+            state |= _translated(before, after)
+            put_ends(part.fields, after)
+        _track(part, state, known)
+        yield part
+
+
+def _unknown(packets: PacketSet) -> Iterator[PacketSet]:
+    """Mark packets without a conntrack entry as new or invalid.
+
+    TCP segments with ACK and echo replies are invalid. For spoofed packets, the `VALIDITY` dimension decides.
+    """
+    if len(packets.boxes[0]) > headers.VALIDITY:
+        divided = divide(packets.boxes, headers.VALIDITY, headers.INVALID)
+    else:
+        divided = (
+            (packets.boxes, [])
+            if packets.is_echo_reply
+            else having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)
+        )
+    for state, boxes in zip((ct.INVALID, ct.NEW), divided):
+        if boxes:
+            some = packets.copy(boxes)
+            _track(some, state, None)
+            yield some
+
+
+def _translated(before: Ends, after: Ends) -> int:
+    """The bits of ct_state for a translation."""
+    return (ct.SNAT if before[1::2] != after[1::2] else 0) | (ct.DNAT if before[2::2] != after[2::2] else 0)
+
+
+def _commit(packets: PacketSet, zone: Zone, sent: Ends, mark: int = 0) -> CommittedConnection:
+    """Commit a connection with the original tuple `sent`, translated to the packets' current tuple."""
+    new = CommittedConnection(zone, sent, turned(ends_of(packets.fields)), mark)
+    packets.connections = (*(known for known in packets.connections if known.zone != zone or known.sent != sent), new)
+    return new
+
+
+@effect(conntrack.CtNext)
+def ct_next(walk: SetWalk, packets: PacketSet, action: conntrack.CtNext) -> None:
+    """`ct_next(ZONE);`: pass through conntrack, and continue in the next table."""
+    for further in _look_up(packets, _zone(walk, packets, action.zone), nat=False):
+        walk.go_on(further)
+
+
+@effect(conntrack.CtClear)
+def ct_clear(walk: SetWalk, packets: PacketSet, action: conntrack.CtClear) -> None:
+    """`ct_clear;`: clear the conntrack state."""
+    for at in ct.CT_SLOTS:
+        packets.fields[at] = 0
+
+
+@effect(conntrack.CtCommit)
+def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> Sequence[PacketSet]:
+    """`ct_commit { … };`: mark and label are set in the connection, and the packets go on untracked."""
+    zone = _zone(walk, packets, "dnat")
+    parts = []
+    for part, known, is_reply in _find(packets, zone, translated=True):
+        old = known or _commit(part, zone, ends_of(part.fields))
+        # Start from the connection's mark and label, so that bits that the actions do not set keep their values.
+        inner = part.copy()
+        inner.fields[slot.CT_MARK], inner.fields[slot.CT_LABEL] = old.mark, old.label
+        walk.act(inner, action.actions)
+        new = old._replace(
+            mark=inner.fields[slot.CT_MARK], label=inner.fields[slot.CT_LABEL], is_answered=old.is_answered or is_reply
+        )
+        part.connections = tuple(new if each is old else each for each in part.connections)
+        if not known and part.pipeline is Pipeline.INGRESS and is_flooded(walk.network, part):
+            # The other hosts commit the connection too, before they drop the frame.
+            part.connections += (new._replace(zone=(zone[0], ANY_HOST, zone[2])),)
+        ct_clear(walk, part, conntrack.CtClear())
+        parts.append(part)
+    return parts
+
+
+@effect(conntrack.CtCommitToZone, conntrack.CtCommitNat)
+def ct_commit_to_zone(
+    walk: SetWalk, packets: PacketSet, action: conntrack.CtCommitToZone | conntrack.CtCommitNat
+) -> None:
+    """`ct_commit_to_zone(ZONE);` and `ct_commit_nat(ZONE);`"""
+    zone = _zone(walk, packets, action.zone)
+    for further in _look_up(packets, zone, nat=isinstance(action, conntrack.CtCommitNat)):
+        if further.fields[slot.CT_STATE] == _UNKNOWN:
+            _commit(further, zone, ends_of(further.fields))
+        walk.go_on(further)
+
+
+def _translate(packets: PacketSet, zone: Zone, side: str, to: tuple[str, int], mark: int = 0) -> None:
+    """Commit a connection with SNAT or DNAT to an address and port. Port 0 leaves the port unchanged."""
+    fields = packets.fields
+    address = parse_address(to[0])
+    sent = ends_of(packets.fields)
+    assert address is not None
+    ipv4, ipv6, port = (
+        (slot.NW_SRC, slot.IPV6_SRC, slot.TP_SRC) if side == "src" else (slot.NW_DST, slot.IPV6_DST, slot.TP_DST)
+    )
+    fields[ipv6 if address.ipv6 else ipv4], fields[port] = address.ip, to[1] or fields[port]
+    _track(packets, ct.NEW | _translated(sent, ends_of(fields)), _commit(packets, zone, sent, mark))
+
+
+@effect(conntrack.CtNat)
+def ct_nat(walk: SetWalk, packets: PacketSet, action: conntrack.CtNat) -> None:
+    """`ct_dnat;`, `ct_snat(IP);` and the like."""
+    side, register = conntrack.NAT_WORDS[action.keyword]
+    zone = nat_zone(packets, "snat" if register == SNAT_ZONE else "dnat")
+    for further in _look_up(packets, zone, nat=True):
+        # A connection that has been committed without a translation does not get one afterwards.
+        if (
+            action.address
+            and further.fields[slot.CT_STATE] == _UNKNOWN
+            and not any(known for _, known, _ in _find(further, zone))
+        ):
+            _translate(further, zone, side, (action.address, 0))
+        elif (
+            action.address
+            and side == "src"
+            and further.fields[slot.CT_STATE] == ct.INVALID | ct.TRACKED
+            and walk.context.answering
+        ):
+            _translate_after_handshake(walk, further, zone, action.address)
+        if further.boxes:
+            walk.go_on(further)
+
+
+def _translate_after_handshake(walk: SetWalk, packets: PacketSet, zone: Zone, address: str) -> None:
+    """Apply SNAT to the TCP replies of a connection whose SYN has bypassed the zone, and remove them from the set.
+
+    The SYN-ACK is invalid and keeps its source, but conntrack takes the server's next segment for a new connection and
+    translates it. If the client or a load balancer on the way expects the untranslated source, that segment decides the
+    outcome.
+    """
+    segments = having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)[0]
+    boxes, others = equal(packets.source, walk.context.sender.ip, segments)
+    for known in packets.connections:
+        if known.zone[0] != zone[0] and known.answer[1::2] != turned(known.sent)[1::2]:
+            # Compare only the source's address and port, because SNAT on the request's way may have changed the
+            # destination.
+            more, others = same_ends(known.answer[1::2], ends_of(packets.fields)[1::2], others)
+            boxes = boxes + more
+    if boxes:
+        later = packets.copy(boxes)
+        packets.boxes = subtract(packets.boxes, boxes)
+        _translate(later, zone, "src", (address, 0))
+        walk.go_on(later)
+
+
+@effect(balance.CtLb)
+def ct_lb(walk: SetWalk, packets: PacketSet, action: balance.CtLb) -> None:
+    """`ct_lb_mark;` or `ct_lb_mark(backends=…);`: each backend gets some of the connections."""
+    zone = _zone(walk, packets, "dnat")
+    for further in _look_up(packets, zone, nat=True):
+        if not action.backends or further.fields[slot.CT_STATE] != _UNKNOWN:
+            walk.go_on(further)
+            continue
+        is_local = any(backend.lport for backend in action.backends)
+        for host, boxes in cases(further.fields[HOST] if is_local else ANY_HOST, further.boxes):
+            _balance(walk, further.copy(boxes), action, zone, host)
+
+
+def _balance(walk: SetWalk, packets: PacketSet, action: balance.CtLb, zone: Zone, host: int) -> None:
+    """Send packets to each backend. If a host is given, use only the backends on that host."""
+    network = walk.network
+    backends = [each for each in action.backends if (":" in each.address) == packets.ipv6]
+    if host != ANY_HOST:
+        backends = [each for each in backends if (port := network.port(each.lport)) and network.host_of(port) == host]
+    for backend, further in zip(backends, alternatives(packets, len(backends))):
+        _translate(
+            further, zone, "dst", (backend.address, backend.port), balance.NATTED | balance.CT_FLAGS.get(action.flag, 0)
+        )
+        walk.go_on(further)
+    if not backends:
+        walk.lost.append(packets)
+
+
+@effect(learned.CommitLbAffinity)
+def commit_lb_affinity(walk: SetWalk, packets: PacketSet, action: learned.CommitLbAffinity) -> None:
+    """`commit_lb_aff(…);` consumes a client's first packet.
+
+    The model follows the retransmission, which goes to the same backend.
+    """
+    walk.go_on(packets.onward())
+
+
+_FIRST = {
+    "ct_nw_dst": slot.CT_NW_DST,
+    "ct_ip6_dst": slot.CT_IPV6_DST,
+    "ct_tp_dst": slot.CT_TP_DST,
+    "ct_proto": slot.CT_NW_PROTO,
+}
+
+
+@effect(checks.CtOriginal)
+def ct_original(walk: SetWalk, packets: PacketSet, action: checks.CtOriginal) -> None:
+    """`R = ct_nw_dst();` and similar actions read the connection's original tuple."""
+    target = subfield_of(action.target)
+    write(packets.fields, target, cut(packets.fields[_FIRST.get(action.keyword, slot.CT_STATE)], 0, target.bits))
+
+
+@effect(flow.Resubmission)
+def resubmission(walk: SetWalk, packets: PacketSet, action: flow.Resubmission) -> Sequence[PacketSet] | None:
+    """`ct_snat_to_vip;`: replace the source of a hairpin packet by the load balancer's `hairpin_snat_ip`, or else by
+    its VIP. The packets go on untracked.
+    """
+    if action.keyword != "ct_snat_to_vip":
+        return None
+    sent = ends_of(packets.fields)
+    parts = []
+    for address, boxes in _hairpin_addresses(walk, packets):
+        if boxes:
+            parts.append(packets.copy(boxes))
+            parts[-1].fields[slot.IPV6_SRC if packets.ipv6 else slot.NW_SRC] = address
+            _commit(parts[-1], nat_zone(packets, "snat"), sent)
+            ct_clear(walk, parts[-1], conntrack.CtClear())
+    return parts
+
+
+def _hairpin_addresses(walk: SetWalk, packets: PacketSet) -> Iterator[tuple[Bits, list[Box]]]:
+    """Divide hairpin packets by their new source address."""
+    fields = packets.fields
+    sources = hairpin_sources(walk.network, packets.datapath.uuid, packets.ipv6)
+    vip = fields[slot.CT_IPV6_DST if packets.ipv6 else slot.CT_NW_DST]
+    known, others = looked_up(vip, sources, packets.boxes)
+    yield vip, others
+    for key, left in known:
+        for source in sorted(sources[key], reverse=True):
+            boxes = equal(fields[slot.CT_NW_PROTO], source.protocol, left)[0] if source.port else left
+            boxes = equal(fields[slot.CT_TP_DST], source.port, boxes)[0] if source.port else boxes
+            yield source.address, boxes
+            left = subtract(left, boxes)
+        yield vip, left

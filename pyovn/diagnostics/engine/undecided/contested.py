@@ -1,0 +1,208 @@
+"""Finds the traffic that depends on an IP or MAC address which has two owners on one physical network.
+
+`catalogue/addresses.py` has the rule. Addresses are counted first, because finding their owners takes a request for
+each router. `duplicates.py` covers two ports of one logical switch.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from itertools import chain
+
+from pyovn.catalogue.addresses import SHARED, Owner, rivals, two_owners
+from pyovn.catalogue.evidence import Evidence, doubt
+from pyovn.diagnostics.engine.reach.exchange import Journey
+from pyovn.diagnostics.engine.reach.physical import attachments
+from pyovn.diagnostics.engine.reach.steps import is_gateway_port
+from pyovn.diagnostics.engine.reach.values import equal
+from pyovn.diagnostics.model.database.memory import remembered
+from pyovn.diagnostics.model.database.ports import LogicalPort
+from pyovn.diagnostics.model.endpoints.lookup import plain_address
+from pyovn.diagnostics.model.endpoints.translations import FloatingIp, distributed_addresses, external_macs
+from pyovn.diagnostics.model.network.addresses import PortAddress, addresses_in, mac_in, macs_in, parse_address
+from pyovn.diagnostics.model.network.links import has_gateway
+from pyovn.diagnostics.model.network.prefixes import subnets
+from pyovn.diagnostics.model.network.view import ReadNetwork, datapath_of
+from pyovn.diagnostics.model.network.words import called
+from pyovn.diagnostics.model.outside.segments import Segment, ports_on_segment
+from pyovn.northd.vip_sets import set_name
+from pyovn.packet import slot
+from pyovn.packet.address import format_mac
+from pyovn.schemas import nb, sb
+from pyovn.schemas.sb_settings import PortOptions
+
+
+def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+    """The packets on a physical network that have a contested address, each set with a sentence that names
+    its owners.
+    """
+    ipv6 = journey.sent.ipv6
+    for step in journey.steps:
+        if not step.datapath.is_router:
+            for segment in map(network.segment, network.localnets(step.datapath.uuid)):
+                for address, sentence in _contested_ips(network, step.datapath.uuid, segment, ipv6):
+                    yield doubt(
+                        sentence, equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], address, step.boxes)[0]
+                    )
+                for mac, sentence in _contested_macs(network, segment):
+                    # The source address counts too, because replies are sent to it.
+                    yield from (
+                        doubt(sentence, equal(step.fields[at], mac, step.boxes)[0])
+                        for at in (slot.ETH_SRC, slot.ETH_DST)
+                    )
+
+
+def _switches_on(network: ReadNetwork, segment: Segment) -> list[str]:
+    return list(dict.fromkeys(port.datapath for port in ports_on_segment(network, segment)))
+
+
+@remembered
+def _contested_ips(network: ReadNetwork, switch: str, segment: Segment, ipv6: bool) -> list[tuple[int, str]]:
+    """The contested ones among the addresses of a physical network's VMs, and those in the subnets of a switch's
+    gateway ports.
+    """
+    on_link = subnets([address for port, address in network.routers(switch) if is_gateway_port(port)], ipv6=ipv6)
+    vms = _vms_by_address(network, segment)
+    if not on_link and not vms:
+        return []
+    found = []
+    for text, claims in _claims_of_routers(network).items():
+        address = parse_address(text) if text in vms or len(claims) > 1 else None
+        if address is None or address.ipv6 != ipv6 or not (text in vms or on_link.has(address.ip)):
+            continue
+        if pair := rivals([*vms.get(text, ()), *_answering(network, segment, address, claims)]):
+            found.append((address.ip, two_owners(text, *pair)))
+    return found
+
+
+@remembered
+def _vms_by_address(network: ReadNetwork, segment: Segment) -> dict[str, list[Owner]]:
+    found: dict[str, list[Owner]] = {}
+    if any(each.has_vms for each in attachments(network, segment)):
+        for port, owner in _running_vms(network, segment):
+            for address in addresses_in(port.addresses):
+                found.setdefault(str(address), []).append(owner)
+    return found
+
+
+def _running_vms(network: ReadNetwork, segment: Segment) -> Iterator[tuple[LogicalPort, Owner]]:
+    """An unbound port does not count, because clouds reserve a VIP with such a port."""
+    for switch in _switches_on(network, segment):
+        for port in network.ports(switch, ""):
+            if port.chassis:
+                yield port, Owner(port.name, _outermost(network, port.name), switch)
+
+
+@remembered
+def _claims_of_routers(network: ReadNetwork) -> dict[str, set[tuple[str, str]]]:
+    """The routers that have each address on a port, in a NAT rule, or as a VIP for which they answer ARP or ND.
+
+    Each comes with the VM of a distributed floating IP, or else with "".
+    """
+    northbound = network.northbound
+    claims = dict[str, set[tuple[str, str]]]()
+    rules = northbound.where(nb.NAT)
+    vms: dict[str, str] = {row.uuid: row.logical_port for row in rules if row.external_mac and row.logical_port}
+    texts: dict[str, tuple[str, ...]] = {
+        row.uuid: row.networks for row in northbound.where(nb.LogicalRouterPort, columns="networks")
+    }
+    texts |= {row.uuid: (row.external_ip,) for row in rules}
+    for router in northbound.where(nb.LogicalRouter, columns="nat ports"):
+        for uuid in chain[str](router.nat, router.ports):
+            for text in texts[uuid]:
+                claims.setdefault(plain_address(text.partition("/")[0]), set()).add((router.uuid, vms.get(uuid, "")))
+    routers = (each for each in map(datapath_of, network.southbound.where(sb.DatapathBinding)) if each.is_router)
+    by_set = {set_name(router.key, ipv6=ipv6): router.northbound for router in routers for ipv6 in (False, True)}
+    for row in network.southbound.among(sb.AddressSet, "name", list(by_set)):
+        for text in row.addresses:
+            claims.setdefault(plain_address(text), set()).add((by_set[row.name], ""))
+    return claims
+
+
+@remembered
+def routers_by_address(network: ReadNetwork) -> dict[str, set[str]]:
+    return {address: {router for router, _ in claims} for address, claims in _claims_of_routers(network).items()}
+
+
+def _answering(
+    network: ReadNetwork, segment: Segment, address: PortAddress, claims: set[tuple[str, str]]
+) -> Iterator[Owner]:
+    """The routers and floating IPs among the `claims` for an address that answer for it on a physical network."""
+    for switch in _switches_on(network, segment):
+        for port, own in network.routers(switch):
+            router = network.datapath(port.datapath)
+            vms = {vm for uuid, vm in claims if uuid == router.northbound and own.covers(address)}
+            if not vms or (has_gateway(port) and not _is_live_gateway(network, port)):
+                continue
+            is_distributed = is_gateway_port(port)
+            if is_distributed:
+                yield from (_floating_ip(network, address, vm) for vm in vms if vm)
+            if "" in vms or not is_distributed:
+                yield Owner(
+                    f"router {called(router)}",
+                    router.uuid if is_distributed else SHARED,
+                    switch if own.ip == address.ip else "",
+                )
+
+
+def _floating_ip(network: ReadNetwork, address: PortAddress, vm: str) -> Owner:
+    return Owner(f"the floating IP {address} of {vm}", _outermost(network, vm))
+
+
+@remembered
+def _contested_macs(network: ReadNetwork, segment: Segment) -> list[tuple[int, str]]:
+    """The MAC addresses that two hosts may use, unless two ports of one logical switch have them."""
+    counts = Counter(
+        mac for each in attachments(network, segment) for first, last in each.macs for mac in range(first, last + 1)
+    )
+    counts.update(external_macs(network))
+    owners: dict[int, list[Owner]] = {mac: [] for mac, count in counts.items() if count > 1}
+    if owners:
+        for mac, owner in _owners(network, segment):
+            owners.get(mac, []).append(owner)
+    return [(mac, two_owners(format_mac(mac), *pair)) for mac, some in sorted(owners.items()) if (pair := rivals(some))]
+
+
+def _owners(network: ReadNetwork, segment: Segment) -> Iterator[tuple[int, Owner]]:
+    """The running VMs, the gateways and the distributed floating IPs on a physical network, each with its
+    MAC address.
+    """
+    for vm, owner in _running_vms(network, segment):
+        yield from ((mac, owner) for mac in macs_in(vm.addresses))
+    for switch in _switches_on(network, segment):
+        for port in (
+            each
+            for each in dict.fromkeys(port for port, _ in network.routers(switch))
+            if _is_live_gateway(network, each)
+        ):
+            place = PortOptions.l3gateway_chassis(port.options) or port.name
+            yield mac_in(port.addresses), Owner(f"router {called(network.datapath(port.datapath))}", place, switch)
+            for floating in _floating_ips(network, port):
+                yield floating.outer.mac, _floating_ip(network, floating.outer, floating.port)
+
+
+def _is_live_gateway(network: ReadNetwork, port: LogicalPort) -> bool:
+    """Whether a router port is a gateway that is enabled, and not assigned to a host that is missing among the
+    registered ones.
+    """
+    if not has_gateway(port):
+        return False
+    row = network.northbound.named(nb.LogicalRouterPort, port.name)
+    chassis = PortOptions.l3gateway_chassis(port.options)
+    hosts = [each.name for each in network.southbound.where(sb.Chassis, columns="name")] if chassis else []
+    return (row is None or row.enabled is not False) and (not hosts or chassis in hosts)
+
+
+def _outermost(network: ReadNetwork, port: str) -> str:
+    """The parent of a subport, which is on the same host; any other port itself."""
+    row = network.southbound.one(sb.PortBinding, "logical_port", port)
+    return (row.parent_port if row else "") or port
+
+
+def _floating_ips(network: ReadNetwork, gateway: LogicalPort) -> list[FloatingIp]:
+    """The distributed floating IPs that are on the network of a router's gateway port. A gateway router has none."""
+    found = distributed_addresses(network, gateway.datapath) if gateway.kind != "l3gateway" else []
+    if found and sum(map(has_gateway, network.ports(gateway.datapath))) > 1:
+        return [each for each in found if any(own.covers(each.outer) for own in addresses_in(gateway.addresses))]
+    return found

@@ -1,0 +1,9 @@
+"""The uses of `model/` and `engine/`.
+
+- `policy/` checks a network or a change against `must` and `never` lines (`pyovn check` and `--preview`).
+- `history/` finds the transaction that broke a connection.
+- `probe/` sends real packets from a VM's port, and finds where they are lost.
+- `picture/` draws a network, and `map/` serves it to a browser.
+- `observe/` reports ovs-vswitchd's drops and new connections in terms of the logical network.
+- `doctor/` checks a host or central node, and `monitoring/` exports its metrics.
+"""

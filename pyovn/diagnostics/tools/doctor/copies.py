@@ -1,0 +1,31 @@
+"""Checks copies of the databases."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.core.listing import counted
+from pyovn.diagnostics.model.network.provenance import Copy, Provenance
+from pyovn.diagnostics.model.network.words import command
+from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, SOUTHBOUND, Node
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding
+
+
+def database_files(node: Node) -> Iterator[Finding]:
+    """Check that the southbound flows are those of the rows in the northbound file."""
+    # Import late, because these modules load slowly and only files need them.
+    from pyovn.diagnostics.engine.comparison.differences import all_differences
+    from pyovn.diagnostics.model.network.view import ReadNetwork
+
+    if not node.names_southbound:
+        raise CannotCheck("name the southbound file with --sb")
+    northbound = node.remote(NORTHBOUND)
+    southbound = node.remote(SOUTHBOUND)
+    provenance = Provenance(Copy(northbound), Copy(southbound))
+    network = ReadNetwork(node.fetch_of(NORTHBOUND), node.fetch_of(SOUTHBOUND), provenance=provenance)
+    if found := all_differences(network):
+        problem = f"the two databases differ in {counted(len(found), 'row')}"
+        listing = command("pyovn", "problems", f"--nb={northbound}", f"--sb={southbound}")
+        yield Finding(
+            problem, found[0].sentence, f"{listing}  # lists them; if new copies differ too, check ovn-northd"
+        )

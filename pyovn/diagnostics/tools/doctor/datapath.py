@@ -1,0 +1,137 @@
+"""Checks of the datapath: full conntrack zones, and packets that the slow path loses."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import NamedTuple
+
+from pyovn.catalogue.fix import with_blanks
+from pyovn.diagnostics.model.network.view import datapath_of
+from pyovn.diagnostics.model.network.words import nbctl, set_port
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding, Note
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import DatapathIds
+
+NEARLY_FULL = 0.95
+SAMPLE_S = 0.25
+_NETFILTER = "/proc/sys/net/netfilter/nf_conntrack_"
+
+
+class Zone(NamedTuple):
+    """A conntrack zone that has a limit."""
+
+    number: str
+    owner: str
+    """The logical port or router to which ovn-controller has assigned the zone, if any."""
+    connections: int
+    limit: int
+
+
+class Table(NamedTuple):
+    """A datapath's connection table."""
+
+    connections: int
+    limit: int
+    setting: str
+    """The command that sets the limit, without the final number."""
+
+
+def limited_zones(node: Node, datapath: str) -> list[Zone]:
+    """The conntrack zones that have their own limit.
+
+    If there is a default limit, all zones that ovn-controller has assigned.
+    """
+    ask = node.system.ask
+    lines = (line.rpartition(" ") for line in ask("ovn-controller", "ct-zone-list").splitlines())
+    owners = {zone: owner for owner, _, zone in lines}
+    limits = ask("ovs-vswitchd", "dpctl/ct-get-limits", datapath)
+    if owners and not limits.startswith("default limit=0"):
+        limits = ask("ovs-vswitchd", "dpctl/ct-get-limits", datapath, f"zone={','.join(owners)}")
+    found = re.findall(r"zone=(\d+),limit=([1-9]\d*),count=(\d+)", limits)
+    return [Zone(zone, owners.get(zone, ""), int(count), int(limit)) for zone, limit, count in found]
+
+
+def connection_table(node: Node, datapath: str) -> Table:
+    """The datapath's conntrack table. For the kernel module, that is Linux's table."""
+    try:
+        count, limit = (
+            int(node.system.ask("ovs-vswitchd", f"dpctl/ct-get-{word}", datapath)) for word in ("nconns", "maxconns")
+        )
+        return Table(count, limit, "ovs-appctl dpctl/ct-set-maxconns ")
+    except CannotCheck:
+        # Raise `CannotCheck` if ovs-vswitchd does not answer at all. If it only refuses these commands, read the
+        # kernel's counters.
+        _ = node.switch_version
+        count, limit = (int(node.system.read(_NETFILTER + word)) for word in ("count", "max"))
+        return Table(count, limit, "sysctl -w net.netfilter.nf_conntrack_max=")
+
+
+def conntrack(node: Node) -> Iterator[Finding]:
+    """Check that no conntrack zone is near its limit, and that the conntrack table is not nearly full."""
+    for datapath in node.system.ask("ovs-vswitchd", "dpctl/dump-dps").split():
+        for zone in limited_zones(node, datapath):
+            if zone.connections >= NEARLY_FULL * zone.limit:
+                yield _full_zone(node, datapath, zone)
+        count, limit, setting = connection_table(node, datapath)
+        if limit and count >= NEARLY_FULL * limit:
+            yield Finding(
+                "the conntrack table is full", f"it has {count} of {limit} connections", f"{setting}{2 * limit}"
+            )
+
+
+def _full_zone(node: Node, datapath: str, zone: Zone) -> Finding:
+    """The finding for a zone.
+
+    Its limit is raised in the northbound database for a VM, and for a router that has its limit there.
+    """
+    number, owner, count, limit = zone
+    problem = f"the conntrack zone of {owner or number} is full"
+    evidence = f"zone {number} has {count} of {limit} connections"
+    with suppress(CannotCheck):
+        if owner in node.plugged or any(row.logical_port == owner and not row.type for row in node.bound_ports):
+            return Finding(problem, evidence, set_port(owner, "options:ct-zone-limit", str(2 * limit)), owner)
+        for row in node.rows(sb.DatapathBinding, "tunnel_key external_ids"):
+            router = datapath_of(row)
+            is_limited = DatapathIds.ct_zone_limit in row.external_ids
+            if router.is_router and is_limited and owner in (f"{router.name}_snat", f"{router.name}_dnat"):
+                return Finding(
+                    problem, evidence, nbctl("set", "Logical_Router", router.name, f"options:ct-zone-limit={2 * limit}")
+                )
+    stored = f"ovs-vsctl set-zone-limit {datapath.partition('@')[0]} {number} {2 * limit}"
+    fix = f"ovs-appctl dpctl/ct-set-limits zone={number},limit={2 * limit}  # or, if the database has limits: {stored}"
+    return Finding(problem, evidence, fix)
+
+
+def slow_path(node: Node) -> Iterator[Finding]:
+    """Check that the count of packets lost in the slow path does not rise.
+
+    Upstream's userspace datapath is left out. It has no queue that could overflow, and counts packets for
+    ovn-controller as lost.
+    """
+    is_upstream = "pyovn" not in node.switch_version
+    if not is_upstream and node.reply("ovs-vswitchd", "upcall/show-compiled") == "false":
+        problem = "ovs-vswitchd runs without its compiled modules, so each datapath miss costs several times as much"
+        yield Note(
+            problem,
+            "ovs-appctl upcall/show-compiled prints false",
+            with_blanks("PYOVN_COMPILED=1 pipx install --force SOURCE", "SOURCE"),
+        )
+
+    def lost() -> int:
+        datapaths = re.split(r"^(?=\w+@)", node.system.ask("ovs-vswitchd", "dpctl/show"), flags=re.MULTILINE)
+        counted = (text for text in datapaths if not (is_upstream and text.startswith("netdev@")))
+        return sum(int(count) for text in counted for count in re.findall(r"\blost:(\d+)", text))
+
+    before = lost()
+    if before:
+        node.system.sleep(SAMPLE_S)
+    if before and (more := lost() - before) > 0:
+        evidence = f"dpctl/show counted {more} more lost packets within {SAMPLE_S} s"
+        yield Finding(
+            "the slow path is overloaded and loses packets",
+            evidence,
+            with_blanks("ovs-vsctl set Interface DEVICE ingress_policing_kpkts_rate=N", "DEVICE", "N"),
+        )

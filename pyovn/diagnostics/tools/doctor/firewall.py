@@ -1,0 +1,311 @@
+"""Finds the nftables or iptables chain that drops a tunnel's packets on this host.
+
+A rule that cannot be evaluated ends the search in its chain, so a chain is named only if it certainly drops the
+packets.
+"""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from ipaddress import ip_address, ip_network
+from typing import Any, NamedTuple
+
+from pyovn.catalogue.fix import command
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
+
+MAX_DEPTH = 16
+ACCEPT = "accept"
+DROP = "drop"
+RETURN = "return"
+UNKNOWN = "unknown"
+_HOOKS = {False: ("ingress", "prerouting", "input"), True: ("output", "postrouting", "egress")}
+"""The hooks that an incoming (False) or outgoing (True) packet passes."""
+_WITHOUT_EFFECT = ("counter", "log", "comment", "notrack", "mangle")
+_IPTABLES_TABLES = ("filter", "raw", "mangle", "nat", "security")
+
+
+class Datagram(NamedTuple):
+    """The first UDP packet of a flow."""
+
+    source: str
+    destination: str
+    port: int
+    device: str
+    is_outgoing: bool
+
+    @property
+    def family(self) -> str:
+        return "ip6" if ":" in self.source else "ip"
+
+
+class Block(NamedTuple):
+    """A chain that drops a datagram."""
+
+    title: str
+    fix: str
+
+
+class Unreadable(Exception):
+    """A rule has a match or an action that is not understood."""
+
+
+def blocking_chain(node: Node, datagram: Datagram) -> Block | None:
+    """The first chain that certainly drops a datagram. None also if the firewall cannot be read."""
+    with suppress(CannotCheck, ValueError, KeyError):
+        if block := in_nftables(json.loads(node.output("nft", "-j", "list", "ruleset"))["nftables"], datagram):
+            return block
+    program = "ip6tables" if datagram.family == "ip6" else "iptables"
+    with suppress(CannotCheck, ValueError):
+        return in_iptables(node.output(f"{program}-save"), program, datagram)
+    return None
+
+
+# nftables
+
+
+def in_nftables(ruleset: Sequence[Mapping[str, Any]], datagram: Datagram) -> Block | None:
+    """Examine the objects of `nft -j list ruleset`."""
+    chains = [each["chain"] for each in ruleset if "chain" in each]
+    for hook in _HOOKS[datagram.is_outgoing]:
+        for chain in sorted(
+            (each for each in chains if each.get("hook") == hook), key=lambda each: each.get("prio", 0)
+        ):
+            if not _sees(chain, datagram):
+                continue
+            verdict = NftTable(ruleset, chain["family"], chain["table"], datagram).verdict(chain["name"])
+            if verdict == DROP or (verdict == RETURN and chain.get("policy") == DROP):
+                return _nft_block(chain, datagram)
+    return None
+
+
+def _sees(chain: Mapping[str, Any], datagram: Datagram) -> bool:
+    if chain["family"] not in ("inet", "netdev", datagram.family):
+        return False
+    if chain["hook"] not in ("ingress", "egress"):
+        return True
+    devices = chain.get("dev", [])
+    return datagram.device in ([devices] if isinstance(devices, str) else devices)
+
+
+def _nft_block(chain: Mapping[str, Any], datagram: Datagram) -> Block:
+    family = chain["family"]
+    table = chain["table"]
+    name = chain["name"]
+    title = f"the chain {name} of the nftables table {family} {table}"
+    if table == "firewalld":
+        advice = "again with --permanent, and with --zone if the device is not in the default zone"
+        return Block(title, command("firewall-cmd", f"--add-port={datagram.port}/udp", advice=advice))
+    if family != "inet" and table in _IPTABLES_TABLES and name.isupper():
+        return _iptables_block("ip6tables" if family == "ip6" else "iptables", table, name, datagram)
+    side, peer = ("daddr", datagram.destination) if datagram.is_outgoing else ("saddr", datagram.source)
+    rule = datagram.family, side, peer, "udp", "dport", datagram.port, "accept"
+    advice = "for each other host too, and in the file from which the table is loaded"
+    return Block(title, command("nft", "insert", "rule", family, table, name, *rule, advice=advice))
+
+
+class NftTable:
+    """Follows a datagram through the chains of one table."""
+
+    def __init__(self, ruleset: Sequence[Mapping[str, Any]], family: str, table: str, datagram: Datagram) -> None:
+        objects = [(kind, body) for each in ruleset for kind, body in each.items()]
+        own = [(kind, body) for kind, body in objects if (body.get("family"), body.get("table")) == (family, table)]
+        self._rules = [body for kind, body in own if kind == "rule"]
+        self._sets = {f"@{body['name']}": body.get("elem", []) for kind, body in own if kind in ("set", "map")}
+        self._datagram = datagram
+
+    def verdict(self, chain: str, depth: int = 0) -> str:
+        if depth > MAX_DEPTH:
+            return UNKNOWN
+        for rule in (each for each in self._rules if each["chain"] == chain):
+            try:
+                action = self._action(rule["expr"])
+            except Unreadable:
+                return UNKNOWN
+            if action is None:
+                continue
+            ((kind, argument),) = action.items()
+            if kind in ("jump", "goto"):
+                result = self.verdict(argument["target"], depth + 1)
+                if result != RETURN or kind == "goto":
+                    return result
+            elif kind != "continue":
+                return {"accept": ACCEPT, "drop": DROP, "reject": DROP, "return": RETURN}.get(kind, UNKNOWN)
+        return RETURN
+
+    def _action(self, statements: Sequence[Mapping[str, Any]]) -> Mapping[str, Any] | None:
+        """The verdict of a rule, if it matches and has one.
+
+        A match that fails decides even after one that is not understood.
+        """
+        is_doubtful = False
+        for statement in statements:
+            ((kind, body),) = statement.items()
+            if kind in _WITHOUT_EFFECT:
+                continue
+            if kind == "match":
+                try:
+                    if not self._matches(body):
+                        return None
+                except Unreadable:
+                    is_doubtful = True
+            elif kind in ("limit", "quota") or (kind == "xt" and (body or {}).get("type") != "target"):
+                is_doubtful = True
+            elif is_doubtful:
+                raise Unreadable
+            else:
+                return self._mapped(body) if kind == "vmap" else statement
+        return None
+
+    def _mapped(self, verdict_map: Mapping[str, Any]) -> Mapping[str, Any] | None:
+        value = self._value(verdict_map["key"])
+        if value is None:
+            return None
+        return next(
+            (verdict for key, verdict in self._elements(verdict_map["data"]) if self._contains(key, value)), None
+        )
+
+    def _elements(self, collection: Any) -> Sequence[Any]:
+        elements: Sequence[Any] = self._sets[collection] if isinstance(collection, str) else collection["set"]
+        return elements
+
+    def _matches(self, match: Mapping[str, Any]) -> bool:
+        value = self._value(match["left"])
+        if value is None:
+            return False
+        if match["op"] not in ("==", "!=", "in"):
+            raise Unreadable
+        is_found = self._contains(match["right"], value)
+        return not is_found if match["op"] == "!=" else is_found
+
+    def _value(self, field: Any) -> str | int | None:
+        """The value of a field; None if the datagram lacks its header."""
+        datagram = self._datagram
+        if not isinstance(field, dict):
+            raise Unreadable
+        if header := field.get("payload"):
+            return self._header_value(header.get("protocol"), header.get("field"))
+        own, other = ("oif", "iif") if datagram.is_outgoing else ("iif", "oif")
+        meta = {
+            "l4proto": "udp",
+            "nfproto": "ipv6" if datagram.family == "ip6" else "ipv4",
+            "protocol": datagram.family,
+            "pkttype": "host",
+        }
+        meta |= {own: datagram.device, f"{own}name": datagram.device, other: "", f"{other}name": ""}
+        known = {"meta": meta, "ct": {"state": "new", "status": ""}}
+        for kind, values in known.items():
+            if kind in field and field[kind].get("key") in values:
+                return values[field[kind]["key"]]
+        raise Unreadable
+
+    def _header_value(self, protocol: str | None, name: str | None) -> str | int | None:
+        datagram = self._datagram
+        if protocol in ("udp", "th") and name == "dport":
+            return datagram.port
+        addresses = {"saddr": datagram.source, "daddr": datagram.destination, "protocol": "udp", "nexthdr": "udp"}
+        if protocol == datagram.family and name in addresses:
+            return addresses[name]
+        if protocol in (None, "udp", "th", "ether", "vlan", datagram.family):
+            raise Unreadable
+        return None
+
+    def _contains(self, wanted: Any, value: str | int) -> bool:
+        if isinstance(wanted, list):
+            return any(self._contains(each, value) for each in wanted)
+        if isinstance(wanted, dict):
+            return self._is_in_object(wanted, value)
+        if isinstance(wanted, str) and wanted.startswith("@"):
+            return self._contains(list(self._elements(wanted)), value)
+        if isinstance(wanted, str) and wanted.endswith("*"):
+            return str(value).startswith(wanted[:-1])
+        return bool(wanted == value or (wanted, value) == (17, "udp"))
+
+    def _is_in_object(self, wanted: Mapping[str, Any], value: str | int) -> bool:
+        if "set" in wanted:
+            return self._contains(wanted["set"], value)
+        if "elem" in wanted:
+            return self._contains(wanted["elem"]["val"], value)
+        if "prefix" in wanted:
+            return ip_address(value) in ip_network((wanted["prefix"]["addr"], wanted["prefix"]["len"]), strict=False)
+        if "range" in wanted:
+            low, high, number = (
+                each if isinstance(each, int) else int(ip_address(each)) for each in (*wanted["range"], value)
+            )
+            return low <= number <= high
+        raise Unreadable
+
+
+# iptables
+
+
+def in_iptables(saved: str, program: str, datagram: Datagram) -> Block | None:
+    """Examine the table `filter` in the output of `iptables-save`."""
+    table = saved.partition("*filter\n")[2].partition("\nCOMMIT")[0]
+    lines = [shlex.split(line) for line in table.splitlines() if line.startswith(("-A ", ":"))]
+    chain = "OUTPUT" if datagram.is_outgoing else "INPUT"
+    verdict = _iptables_verdict(lines, chain, datagram, 0)
+    drops_by_default = any(words[:2] == [f":{chain}", "DROP"] for words in lines)
+    if verdict == DROP or (verdict == RETURN and drops_by_default):
+        return _iptables_block(program, "filter", chain, datagram)
+    return None
+
+
+def _iptables_block(program: str, table: str, chain: str, datagram: Datagram) -> Block:
+    peer = ("-d", datagram.destination) if datagram.is_outgoing else ("-s", datagram.source)
+    rule = *peer, "-p", "udp", "--dport", datagram.port, "-j", "ACCEPT"
+    fix = command(program, "-t", table, "-I", chain, *rule, advice="for each other host too, and in the saved rules")
+    return Block(f"the chain {chain} of the {program} table {table}", fix)
+
+
+def _iptables_verdict(lines: Sequence[Sequence[str]], chain: str, datagram: Datagram, depth: int) -> str:
+    if depth > MAX_DEPTH:
+        return UNKNOWN
+    for words in lines:
+        if words[:2] != ["-A", chain]:
+            continue
+        options = list(_iptables_options(words[2:]))
+        target = next((value for name, value, _ in options if name in ("-j", "-g")), "")
+        results = [_iptables_match(name, value, datagram) for name, value, _ in options]
+        if target in ("", "LOG", "NFLOG") or any(
+            result == is_negated for result, (_, _, is_negated) in zip(results, options)
+        ):
+            continue
+        if None in results:
+            return UNKNOWN
+        if not any(each[0] == f":{target}" for each in lines):
+            return {"ACCEPT": ACCEPT, "DROP": DROP, "REJECT": DROP, "RETURN": RETURN}.get(target, UNKNOWN)
+        verdict = _iptables_verdict(lines, target, datagram, depth + 1)
+        if verdict != RETURN or "-g" in words:
+            return verdict
+    return RETURN
+
+
+def _iptables_options(words: Sequence[str]) -> Iterator[tuple[str, str, bool]]:
+    """Each option of a rule, with its first value and whether it is negated."""
+    for before, word, after in zip(["", *words], words, [*words[1:], ""]):
+        if word.startswith("-") and before != "--comment":
+            yield word, after, before == "!"
+
+
+def _iptables_match(name: str, value: str, datagram: Datagram) -> bool | None:
+    """Whether a datagram meets an option; None if that is not known."""
+    if name in ("-j", "-g", "-m", "--comment", "--reject-with"):
+        return True
+    if name == "-p":
+        return value in ("udp", "17", "all")
+    if name in ("-s", "-d"):
+        return ip_address(datagram.source if name == "-s" else datagram.destination) in ip_network(value, strict=False)
+    if name in ("-i", "-o"):
+        return datagram.device.startswith(value[:-1]) if value.endswith("+") else datagram.device == value
+    if name in ("--dport", "--dports"):
+        ranges = (each.split(":") for each in value.split(","))
+        return any(int(ends[0]) <= datagram.port <= int(ends[-1]) for ends in ranges)
+    if name in ("--state", "--ctstate"):
+        return "NEW" in value.split(",")
+    if name == "--dst-type":
+        return ("UNICAST" if datagram.is_outgoing else "LOCAL") in value.split(",")
+    return None

@@ -1,0 +1,53 @@
+"""Checks that the other hosts are alive. A host that has died leaves its rows as they were."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.catalogue.hosts import runs_controller
+from pyovn.diagnostics.model.database.fetch import with_sessions
+from pyovn.diagnostics.model.database.sessions import Sessions
+from pyovn.diagnostics.model.network.liveness import (
+    CHECK_COMMAND,
+    REPORTED_DOWN,
+    SILENT,
+    WITHOUT_SWITCH,
+    doubtful_hosts,
+    is_alive,
+    silent,
+)
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.tools.doctor.daemons import RECONNECTION_S, all_controllers
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.releases import mixed_releases
+from pyovn.diagnostics.tools.doctor.system import Finding, Note
+from pyovn.ovsdb.row import replace
+from pyovn.schemas.vswitch_settings import HostIds
+
+_FINDINGS = {
+    SILENT: ("{} may be down", "the southbound server has no session with its ovn-controller"),
+    WITHOUT_SWITCH: ("ovs-vswitchd on {} may be down", "its ovn-controller reports that it has no connection to it"),
+    REPORTED_DOWN: ("{} may be down or cut off", "another host reports that BFD to it is down"),
+}
+
+
+def other_hosts(node: Node) -> Iterator[Finding]:
+    """Check that the other hosts are alive and up to date."""
+    own = HostIds.system_id(node.settings) if node.is_host else ""
+    others = [host for host in node.all_chassis if host.name != own and runs_controller(host)]
+    network = node.settled(lambda: _read(node), lambda each: not silent(each) - {own}, RECONNECTION_S)
+    reasons = {host.name: doubtful_hosts(network).get(network.host_number(host.uuid)) for host in others}
+    for reason, (problem, evidence) in _FINDINGS.items():
+        if names := sorted(name for name in reasons if reasons[name] == reason):
+            hosts = node.titles(names)
+            yield Finding(problem.format(hosts), evidence, f"pyovn doctor  # on {hosts}")
+    if unchecked := sorted(name for name, reason in reasons.items() if not reason and not is_alive(network, name)):
+        evidence = "the southbound server shows no session of theirs, and nb_cfg has not been raised lately"
+        yield Note(f"nothing shows whether these hosts are alive: {node.titles(unchecked)}", evidence, CHECK_COMMAND)
+    yield from mixed_releases(node, others)
+    yield from all_controllers(node)
+
+
+def _read(node: Node) -> ReadNetwork:
+    server = next(iter(node.current_rows(Sessions, "hosts is_complete")), Sessions())
+    return ReadNetwork(node.fetch, with_sessions(node.fetch, replace(server, time_ms=int(node.system.now() * 1000))))

@@ -1,0 +1,64 @@
+"""Checks of the daemons that only some machines run.
+
+A pid file shows that one should: a daemon removes it if it is stopped on purpose.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.core.management import IPSEC_PROBLEMS
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding, NoAnswer
+from pyovn.schemas.vswitch_settings import InterfaceOptions
+
+_IPSEC_OPTIONS = (InterfaceOptions.psk, InterfaceOptions.remote_cert, InterfaceOptions.remote_name)
+
+
+def _has_crashed(error: CannotCheck) -> bool:
+    """Whether a command has failed because no process holds the pid file.
+
+    A daemon that runs may have another control socket.
+    """
+    return str(error).endswith("(No such process)")
+
+
+def interconnection(node: Node) -> Iterator[Finding]:
+    """Check that `ovn-ic` has not crashed, and does not hang."""
+    try:
+        node.system.ask("ovn-ic", "version")
+    except CannotCheck as error:
+        if isinstance(error, NoAnswer) or _has_crashed(error):
+            problem = (
+                "ovn-ic does not answer; unless another node runs it, this availability zone exchanges no changes "
+                "with the others"
+            )
+            yield Finding(problem, str(error), "ovn-ctl restart_ic  # with the options that name its databases")
+
+
+def ipsec(node: Node) -> Iterator[Finding]:
+    """Check that `ovs-monitor-ipsec` can configure strongSwan, if a tunnel asks for IPsec.
+
+    Upstream's monitor lists no problems.
+    """
+    if all(row.options.keys().isdisjoint(_IPSEC_OPTIONS) for rows in node.bridges.values() for row in rows):
+        return
+    try:
+        problems = node.system.ask("ovs-monitor-ipsec", IPSEC_PROBLEMS).splitlines()
+    except NoAnswer:
+        # This is no fault, because the monitor does not answer while it waits for strongSwan.
+        raise
+    except CannotCheck as error:
+        if _has_crashed(error):
+            yield Finding(
+                "ovs-monitor-ipsec has crashed, so strongSwan does not follow the tunnels",
+                str(error),
+                "ovs-ctl start-ovs-ipsec",
+            )
+        return
+    if failure := next((line for line in problems if "strongSwan" in line), None):
+        fix = "systemctl start strongswan  # if it runs already, its log has the reason"
+        yield Finding("strongSwan is stopped, or refuses the configuration of the tunnels", failure, fix)
+    if mistakes := [line for line in problems if line != failure]:
+        fix = f"ovs-appctl -t ovs-monitor-ipsec {IPSEC_PROBLEMS}  # lists them all; correct the settings that they name"
+        yield Finding("some IPsec settings are invalid", mistakes[0], fix)

@@ -1,0 +1,521 @@
+"""Checks of the host's connections to physical networks."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Collection, Iterator
+
+from pyovn.catalogue.fix import Blank, joined, with_blanks
+from pyovn.catalogue.hosts import as_similar_name, mapping_fix, missing_bridge, unmapped
+from pyovn.core.listing import counted, some_of
+from pyovn.core.management import COMPARE_FLOWS, COMPARISON_S, FLOW_DIFFERENCES
+from pyovn.core.value import replace
+from pyovn.diagnostics.engine.reach.walk import RESIDENT
+from pyovn.diagnostics.model.network.addresses import addresses_in, parse_address
+from pyovn.diagnostics.model.network.words import command, nearest, vsctl
+from pyovn.diagnostics.tools.doctor import next_hops
+from pyovn.diagnostics.tools.doctor.node import CONTROLLER_PROTOCOL, Node
+from pyovn.diagnostics.tools.doctor.routing import bridged_redirects, floating_ips, routed_switches
+from pyovn.diagnostics.tools.doctor.services import restart
+from pyovn.diagnostics.tools.doctor.system import (
+    THIS_HOST,
+    CannotCheck,
+    Finding,
+    NoAnswer,
+    Note,
+    finding_from,
+    finding_of,
+)
+from pyovn.diagnostics.tools.doctor.tunnels import tunnels
+from pyovn.logical.hosts import parse_bridge_mappings
+from pyovn.packet.address import format_mac, parse_mac
+from pyovn.packet.address_list import parse_mac_mappings
+from pyovn.schemas import sb, vswitch
+from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
+from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
+
+_SINGLE_VLAN_MODES = ("access", "dot1q-tunnel")
+
+
+def mapped_bridges(node: Node) -> dict[str, str]:
+    """The bridge of each physical network."""
+    return dict(parse_bridge_mappings(HostIds.ovn_bridge_mappings(node.settings)))
+
+
+def network_of(localnet: sb.PortBinding) -> str:
+    """The name of a localnet port's physical network."""
+    return str(PortOptions.network_name(localnet.options))
+
+
+def uplinks_of(node: Node, bridge: str) -> list[vswitch.Interface]:
+    """The interfaces by which frames can leave a provider bridge, other than to OVN."""
+    to_ovn = {row.name for row in node.bridges.get(node.integration_bridge, ())}
+    return [
+        row
+        for row in node.bridges[bridge]
+        if row.type != "internal" and InterfaceOptions.peer(row.options) not in to_ovn
+    ]
+
+
+def wire_vlan(port: vswitch.Port, vlan: int) -> int | None:
+    """The VLAN tag with which an uplink sends its bridge's frames of `vlan`: 0 for no tag, and None if its port drops
+    them.
+    """
+    native = port.tag or 0
+    trunks = port.trunks
+    mode = _vlan_mode(port)
+    if vlan == native and mode != "trunk":
+        return vlan if mode == "native-tagged" else 0
+    return vlan if mode not in _SINGLE_VLAN_MODES and (not trunks or vlan in trunks) else None
+
+
+def _vlan_mode(port: vswitch.Port) -> str:
+    return port.vlan_mode or ("access" if port.tag is not None else "trunk")
+
+
+def bridge_vlan(node: Node, bridge: str, localnet: sb.PortBinding) -> int:
+    """The VLAN of a localnet port's frames in the provider bridge: their tag, or else the tag of the patch port by
+    which they enter.
+    """
+    name = f"patch-{localnet.logical_port}-to-{node.integration_bridge}"
+    return localnet.tag or next(
+        (node.port_of[row.name].tag or 0 for row in node.bridges[bridge] if row.name == name), 0
+    )
+
+
+def has_address(node: Node, bridge: str) -> bool:
+    return any(info["scope"] == "global" for info in node.devices.get(bridge, {}).get("addr_info", ()))
+
+
+def uplinks(node: Node, *, with_underlay: bool = True) -> Iterator[Finding]:
+    """Check that each mapped bridge exists and has a live uplink that carries the VLANs in use.
+
+    A bridge with an IP address needs no uplink for untagged frames if the host forwards them. Also check the link that
+    the tunnels use, and that no uplink has an IP address.
+    """
+    yield from _missing_uplinks(node)
+    yield from _not_forwarding(node)
+    if with_underlay:
+        yield from _addresses_on_uplinks(node)
+        yield from down_underlay(node, skipped=mapped_bridges(node).values())
+    yield from _dropped_vlans(node)
+
+
+def _not_forwarding(node: Node) -> Iterator[Finding]:
+    """The findings if this host is the next hop of its own routers or VMs, and does not forward."""
+    if not any(has_address(node, bridge) for bridge in mapped_bridges(node).values()):
+        return
+    of_routers = (hop for port, localnets in node.gateway_ports for hop in next_hops.of_router(node, port, localnets))
+    for address in sorted({str(hop.address) for hop in (*of_routers, *next_hops.of_vms(node))}):
+        if fault := next_hops.forwarding_fault(node, address, THIS_HOST):
+            yield finding_from(fault)
+
+
+def _addresses_on_uplinks(node: Node) -> Iterator[Finding]:
+    """The findings for addresses that a card has kept when it joined a provider bridge, which takes all its frames.
+
+    The userspace datapath only reads copies of them.
+    """
+    in_userspace = {
+        row.name for row in node.rows(vswitch.Bridge, "name datapath_type") if row.datapath_type == "netdev"
+    }
+    mapped = {bridge for bridge in mapped_bridges(node).values() if bridge in node.bridges}
+    for bridge in sorted(mapped - in_userspace):
+        on_bridge = _global_addresses(node, bridge)
+        for row in uplinks_of(node, bridge):
+            for address in (each for each in _global_addresses(node, row.name) if each not in on_bridge):
+                problem = (
+                    f"the address {address} is on {row.name}, which is an uplink of the bridge {bridge}, so it "
+                    "is unreachable"
+                )
+                evidence = (
+                    f"the switch takes all frames of {row.name}; only the device {bridge} passes them to this host"
+                )
+                further = (
+                    command("ip", "address", "add", address, "dev", bridge),
+                    command("ip", "link", "set", bridge, "up"),
+                )
+                advice = f"then add the routes of {row.name} to {bridge}, and change the host's network configuration"
+                shell = "".join(f" && {each}" for each in further)
+                yield Finding(
+                    problem,
+                    evidence,
+                    command("ip", "address", "del", address, "dev", row.name, shell=shell, advice=advice),
+                )
+
+
+def _global_addresses(node: Node, device: str) -> list[str]:
+    """A device's addresses with their prefix lengths, without those that it has configured by itself from router
+    advertisements.
+    """
+    infos = (info for info in node.devices.get(device, {}).get("addr_info", ()) if info["scope"] == "global")
+    return [
+        f"{info['local']}/{info['prefixlen']}" for info in infos if not (":" in info["local"] and info.get("dynamic"))
+    ]
+
+
+def _dropped_vlans(node: Node) -> Iterator[Finding]:
+    mapped = {
+        network: bridge
+        for network, bridge in mapped_bridges(node).items()
+        if bridge in node.bridges and uplinks_of(node, bridge)
+    }
+    ports = [node.port_of[row.name] for bridge in mapped.values() for row in uplinks_of(node, bridge)]
+    if all(port.tag is None and not port.trunks for port in ports):
+        return
+
+    def dropped(localnets: list[sb.PortBinding]) -> Iterator[tuple[str, int]]:
+        for localnet in localnets:
+            if network_of(localnet) in mapped:
+                bridge = mapped[network_of(localnet)]
+                vlan = bridge_vlan(node, bridge, localnet)
+                if all(wire_vlan(node.port_of[row.name], vlan) is None for row in uplinks_of(node, bridge)) and (
+                    vlan or not has_address(node, bridge)
+                ):
+                    yield bridge, vlan
+
+    found = dict[tuple[str, int], str]()
+    for localnets, reason in _needed_localnets(node, lambda rows: any(dropped(rows))):
+        found |= {each: reason for each in dropped(localnets) if each not in found}
+    for (bridge, vlan), reason in found.items():
+        port = node.port_of[uplinks_of(node, bridge)[0].name]
+        is_single = _vlan_mode(port) in _SINGLE_VLAN_MODES
+        setting = f"tag={port.tag or 0}" if is_single else f"trunks={','.join(map(str, sorted(port.trunks)))}"
+        fix = (
+            vsctl("clear", "Port", port.name, "tag", "vlan_mode")
+            if is_single
+            else vsctl("add", "Port", port.name, "trunks", str(vlan))
+        )
+        problem = f"the uplink of the bridge {bridge} does not carry {f'VLAN {vlan}' if vlan else 'untagged frames'}"
+        yield Finding(problem, f"{port.name} has {setting}, and this host needs that network: {reason}", fix)
+
+
+def _missing_uplinks(node: Node) -> Iterator[Finding]:
+    for network, bridge in mapped_bridges(node).items():
+        if bridge not in node.bridges:
+            fault = missing_bridge(node.configured, network)
+            unused = sorted(node.bridges.keys() - {node.integration_bridge, *mapped_bridges(node).values()})
+            if meant := nearest(bridge, unused, 0.8):
+                fault = replace(
+                    fault,
+                    remedy=(mapping_fix("", mapped_bridges(node) | {network: as_similar_name(meant[0], "BRIDGE")}),),
+                )
+            yield finding_of(fault, f"the bridges are {some_of(sorted(node.bridges))}")
+            continue
+        findings = list(_down_uplinks(node, bridge))
+        if not uplinks_of(node, bridge) and not has_address(node, bridge):
+            evidence = f"its interfaces are {some_of(sorted(row.name for row in node.bridges[bridge]))}"
+            findings = [
+                Finding(
+                    f"the bridge {bridge} has no uplink to the physical network {network}",
+                    evidence,
+                    _add_uplink(node, bridge),
+                )
+            ]
+        for finding in findings:
+            note = Note(
+                f"{finding.problem}, but this host does not need that network now", finding.evidence, finding.fix
+            )
+            yield finding if _may_need(node, network, bridge) else note
+
+
+def _add_uplink(node: Node, bridge: str) -> str:
+    """The command that gives a bridge an uplink.
+
+    It names a device only if the host has exactly one spare network card with a link.
+    """
+    taken = {row.name for rows in node.bridges.values() for row in rows} | {
+        row.get("link") for row in node.devices.values()
+    }
+    spare = []
+    for name, device in node.devices.items():
+        is_used = name in taken or "master" in device or has_address(node, name)
+        if not is_used and "LOWER_UP" in device["flags"] and node.system.exists(f"/sys/class/net/{name}/device"):
+            spare.append(name)
+    if len(spare) != 1:
+        return vsctl("add-port", bridge, Blank("DEVICE"))
+    return (
+        vsctl("add-port", bridge, spare[0])
+        + "  # the only unused network card with a link; check that it is on that network"
+    )
+
+
+def _may_need(node: Node, network: str, bridge: str) -> bool:
+    """Whether the host may use a provider bridge: for its own addresses, for its ports, or as a standby gateway."""
+
+    def is_on_network(localnets: list[sb.PortBinding]) -> bool:
+        return network in map(network_of, localnets)
+
+    if any(has_address(node, name) for name in (bridge, *(row.name for row in node.bridges[bridge]))):
+        return True
+    try:
+        is_bound = any(row.type in ("l2gateway", "external") for row in node.bound_ports)
+        return (
+            is_bound
+            or any(_needed_localnets(node, is_on_network))
+            or any(is_on_network(rows) for _, rows in node.standby_ports)
+        )
+    except CannotCheck:
+        # The dead uplink may be the reason why the southbound database does not answer.
+        return True
+
+
+def has_live_uplink(node: Node, bridge: str) -> bool:
+    """Whether a provider bridge exists, and has an uplink that is up.
+
+    Without uplinks, an address from which the host routes is enough.
+    """
+    if bridge not in node.bridges:
+        return False
+    return not any(_down_uplinks(node, bridge)) if uplinks_of(node, bridge) else has_address(node, bridge)
+
+
+def _down_uplinks(node: Node, bridge: str) -> Iterator[Finding]:
+    links = uplinks_of(node, bridge)
+    if links and all(row.error or row.link_state == "down" for row in links):
+        yield _down(node, f"the uplink of the bridge {bridge} is down", links[0].name, links[0].error)
+
+
+def _down(node: Node, problem: str, device: str, error: str | None = None) -> Finding:
+    if "UP" in node.devices.get(device, {}).get("flags", ()) and not error:
+        return Finding(
+            problem,
+            f"{device} has no carrier",
+            command("ethtool", device) + "  # and check its cable and the physical switch",
+        )
+    return Finding(problem, error or f"the link_state of {device} is down", command("ip", "link", "set", device, "up"))
+
+
+def down_underlay(node: Node, *, skipped: Collection[str] = ()) -> Iterator[Finding]:
+    """The finding if the device with a tunnel endpoint is down, or is a bridge whose uplinks are, unless that bridge is
+    `skipped`.
+    """
+    for name, address in underlay_addresses(node):
+        flags = node.devices[name]["flags"]
+        if "UP" not in flags or ("NO-CARRIER" in flags and name not in node.bridges):
+            yield _down(node, f"the device of the tunnel endpoint {address} is down", name)
+        elif name in node.bridges and name not in skipped:
+            yield from _down_uplinks(node, name)
+
+
+def underlay_addresses(node: Node) -> Iterator[tuple[str, str]]:
+    """Each device that has a tunnel endpoint, with that address, if there are tunnels."""
+    endpoints = set(map(parse_address, HostIds.ovn_encap_ip(node.settings).replace(" ", "").split(",")))
+    if tunnels(node):
+        for name, device in node.devices.items():
+            yield from (
+                (name, info["local"]) for info in device["addr_info"] if parse_address(info["local"]) in endpoints
+            )
+
+
+def flows(node: Node, *, with_comparison: bool = True) -> Iterator[Finding]:
+    """Check that the integration bridge and the provider bridges have OpenFlow flows.
+
+    With pyovn's `ovn-controller`, also check that the integration bridge has exactly the flows of that daemon.
+    """
+    _ = node.switch_version
+    for bridge in sorted({node.integration_bridge, *mapped_bridges(node).values()} & node.bridges.keys()):
+        output = node.system.run(*node.ofctl(bridge), "dump-aggregate", bridge, "table=0")
+        is_provider = bridge != node.integration_bridge
+        if "flow_count=0" in output.split() and (is_provider or (node.plugged and not node.locks_out_controller)):
+            add_flow = (
+                command(*node.ofctl(bridge), "add-flow", bridge, "priority=0,actions=NORMAL")
+                + "  # unless a controller manages it"
+            )
+            fix = add_flow if is_provider else restart("controller")
+            yield Finding(f"the bridge {bridge} has no flows, so it drops all packets", "its table 0 is empty", fix)
+        elif with_comparison and not is_provider:
+            yield from _different_flows(node, bridge)
+        elif "flow_count=1" in output.split() and is_provider:
+            for port in _sharing_mac(node, bridge):
+                problem = f"the bridge {bridge} lacks the flows that divide packets between the host and {port}"
+                evidence = "both have the same MAC address, and table 0 has only one flow"
+                yield Finding(
+                    problem,
+                    evidence,
+                    with_blanks(
+                        "kubectl -n NAMESPACE delete pod OVNKUBE_NODE_POD  # or restart what manages the bridge",
+                        "NAMESPACE",
+                        "OVNKUBE_NODE_POD",
+                    ),
+                )
+
+
+def _different_flows(node: Node, bridge: str) -> Iterator[Finding]:
+    try:
+        node.system.ask("ovn-controller", COMPARE_FLOWS)
+    except NoAnswer:
+        raise
+    except CannotCheck:
+        # Upstream's ovn-controller lacks the command.
+        return
+    reply = node.settled(
+        lambda: node.system.ask("ovn-controller", FLOW_DIFFERENCES).strip(), bool, COMPARISON_S, step_s=0.05
+    )
+    if not reply:
+        raise CannotCheck("ovn-controller has not finished comparing the flows")
+    if "error" in (result := json.loads(reply)):
+        raise CannotCheck(result["error"])
+    fix = "ovn-appctl -t ovn-controller recompute  # if the switch refuses the flows, the daemon's log has the reason"
+    if some := result.get("missing"):
+        yield Finding(
+            f"{bridge} lacks {counted(some['count'], 'flow')} of ovn-controller",
+            f"the first is `{some['expected']}`",
+            fix,
+        )
+    if some := result.get("modified"):
+        evidence = f"the first is `{some['found']}`, and should be `{some['expected']}`"
+        yield Finding(f"{bridge} has {counted(some['count'], 'modified flow')}", evidence, fix)
+    if some := result.get("added"):
+        fix = (
+            command("ovs-ofctl", "-O", CONTROLLER_PROTOCOL, "--strict", "del-flows", bridge, some["match"])
+            + "  # unless it is wanted"
+        )
+        yield Note(
+            f"{bridge} has {counted(some['count'], 'flow')} of another program", f"the first is `{some['found']}`", fix
+        )
+
+
+def _sharing_mac(node: Node, bridge: str) -> Iterator[str]:
+    """The ports of gateway routers that have the MAC address of their provider bridge, as in ovn-kubernetes."""
+    own = node.devices.get(bridge, {}).get("address")
+    for row, localnets in node.gateway_ports:
+        is_on_bridge = any(mapped_bridges(node).get(network_of(localnet)) == bridge for localnet in localnets)
+        if row.type == "l3gateway" and is_on_bridge and any(text.lower().split()[:1] == [own] for text in row.mac):
+            yield row.logical_port
+
+
+def mappings(node: Node) -> Iterator[Finding]:
+    """Check that the host has a bridge for each physical network that its gateways, floating IPs and VMs need, and a
+    MAC address where its routers need one. Of a switch with several localnet ports, it needs only one network.
+    """
+    mapped = mapped_bridges(node)
+    reported = set()
+    for localnets, reason in _needed_localnets(node, lambda rows: mapped.keys().isdisjoint(map(network_of, rows))):
+        ports = {network_of(row): row.logical_port for row in localnets}
+        unused = sorted(mapped.keys() - {network_of(row) for rows in node.localnets.values() for row in rows})
+        if frozenset(ports) not in reported and (fault := unmapped(node.configured, ports, node.all_chassis, unused)):
+            reported.add(frozenset(ports))
+            yield finding_of(fault, reason)
+    yield from _missing_chassis_macs(node)
+
+
+def _missing_chassis_macs(node: Node) -> Iterator[Finding]:
+    """Without a MAC address of its own, a host sends from a router's, which the physical network should know only at
+    the gateway.
+    """
+    pairs, _ = parse_mac_mappings(HostIds.ovn_chassis_mac_mappings(node.settings))
+    macs = {network: format_mac(mac) for network, mac in pairs}
+    lacking = {switch: network for switch, network in _mapped_switches(node).items() if network not in macs}
+    missing = {lacking[switch]: reason for switch, reason in bridged_redirects(node, lacking)}
+    for link, reason in routed_switches(node, lacking):
+        if link.receiver and node.is_elsewhere(link.receiver):
+            missing.setdefault(
+                lacking[link.side.datapath], f"{reason}, and that router port has reside-on-redirect-chassis"
+            )
+    wanted = joined(
+        ",", (f"{network}:" + mac for network, mac in (macs | dict.fromkeys(missing, Blank("MAC"))).items())
+    )
+    setting = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-chassis-mac-mappings=" + wanted)
+    for network, reason in missing.items():
+        # The bridge has learned the router's address from those frames, and would keep dropping the ones that are sent
+        # to it.
+        fix = (
+            f"{setting} && {command('ovs-appctl', 'fdb/flush', mapped_bridges(node)[network])}  "
+            "# with an unused unicast address"
+        )
+        evidence = (
+            f"{reason}; a learning switch then sends the frames for the router's MAC address to this host, and not "
+            "to the gateway"
+        )
+        yield Finding(f"this host has no MAC address of its own on the physical network {network}", evidence, fix)
+    yield from _moving_macs(node, macs, missing)
+
+
+def _moving_macs(node: Node, macs: dict[str, str], reported: Collection[str]) -> Iterator[Note]:
+    """Notes for the physical networks to which this host routes from a MAC address that other hosts use too.
+
+    `macs` has its own.
+    """
+    switches = {switch: network for switch, network in _mapped_switches(node).items() if network not in reported}
+    shared = {
+        network: "this host has no MAC address of its own" for network in switches.values() if network not in macs
+    }
+    for host in node.all_chassis:
+        pairs, _ = parse_mac_mappings(ChassisConfig.ovn_chassis_mac_mappings(host.other_config))
+        for network, mac in pairs:
+            if host.uuid != node.chassis.uuid and macs.get(network) == format_mac(mac):
+                shared[network] = f"{host.title} has the same MAC address as this host"
+    routed = routed_switches(node, [switch for switch in switches if switches[switch] in shared])
+    reasons = {switches[link.side.datapath]: reason for link, reason in routed if not link.receiver}
+    for network, reason in reasons.items():
+        wanted = joined(",", (f"{each}:" + mac for each, mac in (macs | {network: Blank("MAC")}).items()))
+        fix = (
+            vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-chassis-mac-mappings=" + wanted)
+            + "  # with an unused unicast address"
+        )
+        evidence = f"{reason}; physical switches then see one address move between ports, and some block it"
+        yield Note(f"{shared[network]} on the physical network {network}", evidence, fix)
+
+
+def _mapped_switches(node: Node) -> dict[str, str]:
+    """The logical switches that this host bridges to a physical network, each with that network."""
+    mapped = mapped_bridges(node)
+    return {
+        switch: network_of(row) for switch, rows in node.localnets.items() for row in rows if network_of(row) in mapped
+    }
+
+
+def _needed_localnets(
+    node: Node, is_cut_off: Callable[[list[sb.PortBinding]], bool]
+) -> Iterator[tuple[list[sb.PortBinding], str]]:
+    """The localnet ports of each logical switch that this host needs although `is_cut_off` holds for them, with the
+    reason.
+    """
+    yield from (
+        (rows, f"it is the gateway of {port.logical_port}") for port, rows in node.gateway_ports if is_cut_off(rows)
+    )
+    cut_off = {switch: rows for switch, rows in node.localnets.items() if is_cut_off(rows)}
+    vms = {row.logical_port: row.datapath for row in node.bound_ports if not row.type}
+    # Require only networks that some host maps. If no host maps a logical switch's network, its VMs use the tunnels.
+    elsewhere = {network for row in node.all_chassis for network in row.mappings}
+    for name, switch in vms.items():
+        if any(network_of(row) in elsewhere for row in cut_off.get(switch, ())):
+            yield node.localnets[switch], f"the switch of {name} is on that network"
+    yield from (
+        (cut_off[switch], f"{vm} has a distributed floating IP there") for switch, vm in floating_ips(node, cut_off)
+    )
+    yield from ((cut_off[switch], reason) for switch, reason in bridged_redirects(node, cut_off))
+    # A host that does not map a switch's network sends the packets that it routes there through tunnels.
+    yield from (
+        (cut_off[link.side.datapath], reason)
+        for link, reason in routed_switches(node, cut_off.keys() & _mapped_switches(node))
+    )
+
+
+def mac_bindings(node: Node) -> Iterator[Finding]:
+    """Check that routers have the right MAC addresses for the floating IPs and VMs of their physical networks."""
+    switches = (
+        node.localnets
+        if node.is_central
+        else [row.datapath for _, localnets in node.gateway_ports for row in localnets]
+    )
+    ports = node.ports_on(switches)
+    owners: dict[tuple[str, str], set[int]] = {}
+    # Leave out virtual ports and unbound ones, because another VM may hold their addresses with its own MAC address.
+    for row in ports:
+        if row.type != "virtual" and (row.type or row.chassis):
+            for address in addresses_in(tuple(RESIDENT.sub("", text) for text in (*row.nat_addresses, *row.mac))):
+                owners.setdefault((row.datapath, str(address)), set()).add(address.mac)
+    switch_of = {PortOptions.peer(row.options): row.datapath for row in ports}
+    if owners:
+        for learned in node.rows(sb.MACBinding, "logical_port ip mac"):
+            macs = owners.get((switch_of.get(learned.logical_port, ""), str(parse_address(learned.ip))))
+            if macs and parse_mac(learned.mac) not in macs:
+                yield stale(learned, f"the southbound database gives that address to {format_mac(min(macs))}")
+
+
+def stale(binding: sb.MACBinding, evidence: str) -> Finding:
+    """The finding for a MAC binding with a wrong address."""
+    problem = f"the MAC binding of {binding.logical_port} for {binding.ip} is stale: it has {binding.mac}"
+    return Finding(problem, evidence, f"ovn-sbctl destroy MAC_Binding {binding.uuid}", binding.logical_port)

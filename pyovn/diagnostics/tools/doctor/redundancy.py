@@ -1,0 +1,170 @@
+"""Checks the local database servers that belong to a cluster, or that copy another server as its backup or relay."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import partial
+from typing import NamedTuple
+
+from pyovn.catalogue.fix import Blank, with_blanks
+from pyovn.diagnostics.model.network.words import command
+from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, RELAY, SERVERS, SOUTHBOUND, Node
+from pyovn.diagnostics.tools.doctor.services import with_its_options
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding, failure_of
+from pyovn.ovsdb.client.cluster_status import ClusterStatus, Member
+
+_SHORT = {NORTHBOUND: "nb", SOUTHBOUND: "sb"}
+
+
+def clusters(node: Node) -> Iterator[Finding]:
+    """Check that all members that count toward the majority are present, and that no local server has taken the place
+    of a member.
+    """
+    for database, status in node.settled_clusters.items():
+        if other := conflicting_cluster(node, database, status):
+            yield _second_cluster(node, database, status, other)
+        elif status.fault == "failed":
+            problem = f"this machine's server of {database} has failed, and does not recover by itself"
+            fix: str = with_its_options(
+                f"restart_{_SHORT[database]}_ovsdb", advice="first fix the cause, such as a full disk"
+            )
+            yield Finding(problem, "its cluster/status is `failed`, and its log has the reason", fix)
+        elif status.fault:
+            problem = f"this machine's server of {database} is not connected to its cluster"
+            advice = "on the other members; a majority must run, and reach each other's cluster ports"
+            fix = f"ovn-ctl status_{_SHORT[database]}_ovsdb  # {advice}"
+            yield Finding(problem, f"its cluster/status is `{status.fault}`{_absentees(status)}", fix)
+        else:
+            yield from (_absent(node, database, status, member) for member in status.members if member.absence)
+            yield from _shared_addresses(database, status)
+
+
+def _absentees(status: ClusterStatus) -> str:
+    """A clause about the members that a server without a majority misses.
+
+    `cluster/kick` cannot remove them until it has one again.
+    """
+    present = {member.address for member in status.members if not member.absence}
+    names = []
+    for member in status.members:
+        if member.absence:
+            name = f"{member.id} at {member.address}"
+            if member.address in present:
+                name += ", which has been replaced"
+            names.append(name)
+    return f"; of {len(status.members)} members, it has no contact with {' and '.join(names)}" if names else ""
+
+
+def conflicting_cluster(node: Node, database: str, status: ClusterStatus) -> str:
+    """The ID of another cluster whose members expect one of theirs at the address of the local server, if that server
+    is alone in its cluster; otherwise empty. Those members reconnect every few seconds, and only the server's log shows
+    that.
+    """
+    if len(status.members) != 1:
+        return ""
+    return "".join(
+        re.findall(rf"wrong cluster (\w+) \(expected {status.id}\)", node.recent_log(SERVERS[database]))[-1:]
+    )
+
+
+def _second_cluster(node: Node, database: str, status: ClusterStatus, other: str) -> Finding:
+    short = _SHORT[database]
+    file = node.database_file(database)
+    steps = (f"ovn-ctl stop_{short}_ovsdb", command("mv", file, f"{file}.second-cluster"))
+    option = f"--db-{short}-cluster-remote-addr=" + Blank("IP")
+    advice = f"IP is the address of a member, after `cluster/kick {database} {status.address}` there; "
+    advice += f"if cluster {other} is obsolete, stop it instead"
+    return Finding(
+        f"this machine's server of {database} has formed a second cluster, at the address of a member of another one",
+        f"it is the only member of cluster {status.id}, and its log shows that members of cluster {other} connect to "
+        f"{status.address}",
+        " && ".join(steps) + " && " + with_its_options(f"start_{short}_ovsdb", option, advice=advice),
+    )
+
+
+def _absent(node: Node, database: str, status: ClusterStatus, member: Member) -> Finding:
+    kick = command("ovs-appctl", "-t", node.control_socket(SERVERS[database]), "cluster/kick", database, member.id)
+    present = [each for each in status.members if not each.absence]
+    count = (
+        f"{len(present)} of {len(status.members)} members are present, and writes need {len(status.members) // 2 + 1}"
+    )
+    name = f"the server {member.id} of {database} at {member.address}"
+    if successor := next((each for each in present if each.address == member.address), None):
+        evidence = f"the server {successor.id} now has that address; {count}"
+        return Finding(f"{name} has been replaced, but still counts toward the majority", evidence, kick)
+    rejoin = f"and let the machine join again with --db-{_SHORT[database]}-cluster-remote-addr"
+    fix = f"pyovn doctor  # on that machine; if it is gone or has lost its database file, run `{kick}` here, {rejoin}"
+    return Finding(f"{name} is absent, but still counts toward the majority", f"{member.absence}; {count}", fix)
+
+
+def _shared_addresses(database: str, status: ClusterStatus) -> Iterator[Finding]:
+    """The findings for addresses at which two members seem present.
+
+    After a power cut, a follower keeps the old server's connection.
+    """
+    present = [member.address for member in status.members if not member.absence]
+    for address in sorted({address for address in present if present.count(address) > 1}):
+        problem = f"a server of {database} at {address} has been replaced, but still counts toward the majority"
+        fix = f"pyovn doctor  # on the leader, {status.leader or 'when there is one'}, which knows the old server's ID"
+        yield Finding(problem, "cluster/status lists that address more than once", fix)
+
+
+class Copy(NamedTuple):
+    """A database that a local backup server or relay copies from another server."""
+
+    daemon: str
+    database: str
+    failure: str
+    """The evidence that the copy does not follow its source; empty if it does."""
+
+
+def copies(node: Node) -> list[Copy]:
+    """The copies of those local servers that answer."""
+    found = []
+    for database, daemon in node.servers.items():
+        with suppress(CannotCheck):
+            if state := re.search(r"^state: backup\n(.*)", node.system.ask(daemon, "ovsdb-server/sync-status"), re.M):
+                found.append(
+                    Copy(
+                        daemon,
+                        database,
+                        "" if state[1].startswith("replicating") else f"its sync-status is `{state[1]}`",
+                    )
+                )
+    if node.has_relay:
+        with suppress(CannotCheck):
+            found.append(
+                Copy(RELAY, SOUTHBOUND, "" if node.is_relay_connected() else "its row in _Server has connected=false")
+            )
+    return found
+
+
+def replication(node: Node) -> Iterator[Finding]:
+    """Check that the backup servers and the relay follow their sources."""
+    if node.has_relay and (reason := failure_of(partial(node.system.ask, RELAY, "version"))):
+        yield Finding("the relay does not answer", reason, "ovn-ctl restart_sb_relay_ovsdb  # with its options")
+    for database, server in node.expected_servers.items():
+        if node.is_backup and (reason := failure_of(partial(node.system.ask, server, "version"))):
+            fix: str = with_its_options(f"restart_{_SHORT[database]}_ovsdb")
+            yield Finding(f"the backup server of {database} does not answer", reason, fix)
+    advice = "if the address is wrong; else check that server and the network"
+    for copy in node.settled(lambda: [each for each in copies(node) if each.failure], lambda failed: not failed):
+        if copy.daemon == RELAY:
+            source = next((word.split(":", 2)[-1] for word in node.arguments(RELAY) if word.startswith("relay:")), "")
+            fix = with_blanks(
+                f"ovn-ctl restart_sb_relay_ovsdb --db-sb-relay-remote=REMOTES  # with its other options, {advice}",
+                "REMOTES",
+            )
+            yield Finding(f"the relay is not connected to its source {source}".strip(), copy.failure, fix)
+        else:
+            short = _SHORT[copy.database]
+            problem = (
+                f"the backup server of {copy.database} does not replicate, so a failover would lose the latest changes"
+            )
+            yield Finding(
+                problem,
+                copy.failure,
+                with_blanks(f"ovn-ctl demote_ovn{short} --db-{short}-sync-from-addr=IP  # {advice}", "IP"),
+            )

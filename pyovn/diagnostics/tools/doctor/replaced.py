@@ -1,0 +1,87 @@
+"""Checks that the files which `pyovn replace` has put into an upstream installation are still there."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator
+from contextlib import suppress
+
+from pyovn.catalogue.fix import Blank, command
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding
+
+PREFIXES = ("/usr/local", "/usr")
+"""The usual places of an installation, in the order of a PATH."""
+DAEMONS = ("ovn-controller", "ovs-vswitchd", "ovsdb-server", "ovn-northd")
+SCHEMA_FILES = ("ovn-nb.ovsschema", "ovn-sb.ovsschema")
+SCHEMAS = "schemas"
+"""The name of both schema files on the command line."""
+MARK = "pyovn replace"
+"""Each replacement contains this text, and no file of upstream does."""
+_EBPF_DEVICE = "ovs-uplink"
+
+
+def record_of(prefix: str, name: str) -> str:
+    """The directory with the original of a replaced file. Its file `path` says where that came from.
+
+    It is not in /var/lib, which a container may hide under a volume.
+    """
+    return f"{prefix}/lib/pyovn-replaced/{name}"
+
+
+def usual_paths(prefix: str, name: str) -> tuple[str, ...]:
+    if name in SCHEMA_FILES:
+        return (f"{prefix}/share/ovn/{name}",)
+    return f"{prefix}/sbin/{name}", f"{prefix}/bin/{name}"
+
+
+def program_in(script: str) -> str:
+    """The path of pyovn's program in the script that replaces a daemon; empty for a schema."""
+    found = re.search(r"^program=(.+)", script, re.MULTILINE)
+    return shlex.split(found[1])[0] if found else ""
+
+
+def replaced_files(node: Node) -> list[tuple[str, str]]:
+    """The prefix and name of each file that should be pyovn's."""
+    pairs = ((prefix, name) for prefix in PREFIXES for name in (*DAEMONS, *SCHEMA_FILES))
+    return [pair for pair in pairs if node.system.exists(f"{record_of(*pair)}/path")]
+
+
+def has_leftover_datapath(node: Node) -> bool:
+    """Whether upstream's switch has followed pyovn's without a cleanup."""
+    with suppress(CannotCheck):
+        if node.has_switch and node.system.exists(f"/sys/class/net/{_EBPF_DEVICE}"):
+            return "pyovn" not in node.switch_version and _EBPF_DEVICE in node.devices
+    return False
+
+
+def replacements(node: Node) -> Iterator[Finding]:
+    """Check that no package upgrade has undone a replacement, that pyovn's program still exists, and that its eBPF
+    datapath has not outlasted it.
+    """
+    if has_leftover_datapath(node):
+        problem = "pyovn's eBPF datapath forwards beside upstream's switch; it duplicates packets and ignores ACLs"
+        advice = "or replace and restore ovs-vswitchd again, with the restarts that those commands print"
+        yield Finding(problem, f"the device {_EBPF_DEVICE} exists", command("reboot", advice=advice))
+    for prefix, name in replaced_files(node):
+        path = next(filter(node.system.exists, usual_paths(prefix, name)), None)
+        if path is None:
+            continue
+        text = node.system.read(path)
+        program = program_in(text)
+        if MARK not in text:
+            yield _undone(name, path, record_of(prefix, name))
+        elif program and not node.system.exists(program):
+            problem = f"pyovn's {name} has been removed, so upstream's runs after the next restart"
+            fix = command("tar", "-C", "/opt", "-xf", Blank("BUNDLE"), advice=f"or run `pyovn restore {name}`")
+            yield Finding(problem, f"{path} starts {program}, which does not exist", fix)
+
+
+def _undone(name: str, path: str, record: str) -> Finding:
+    evidence = f"{path} is upstream's file, although {record} exists"
+    problem = f"a package upgrade or an interrupted command has undone the replacement of {name}"
+    if name in SCHEMA_FILES:
+        problem += "; the next start of its server may empty the database"
+        return Finding(problem, evidence, command("pyovn", "replace", SCHEMAS, advice="before any restart"))
+    return Finding(problem, evidence, command("pyovn", "replace", name, advice="or `restore`, to keep upstream's"))

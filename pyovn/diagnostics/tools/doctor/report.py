@@ -1,0 +1,184 @@
+"""The list of checks, and their results."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from enum import Enum
+from typing import NamedTuple
+
+from pyovn.diagnostics.tools.doctor import (
+    daemons,
+    datapath,
+    listeners,
+    mtus,
+    optional,
+    physical,
+    port_config,
+    ports,
+    probes,
+    redundancy,
+    replaced,
+    tls_files,
+    tunnels,
+)
+from pyovn.diagnostics.tools.doctor.copies import database_files
+from pyovn.diagnostics.tools.doctor.liveness import other_hosts
+from pyovn.diagnostics.tools.doctor.mac_tables import mac_tables
+from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.owners import with_owners_fix
+from pyovn.diagnostics.tools.doctor.services import with_own_service
+from pyovn.diagnostics.tools.doctor.symptoms import are_only_symptoms
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding, Note
+
+Test = Callable[[Node], Iterator[Finding]]
+CHANGE_S = 3
+"""The time that a change in progress gets to finish, such as the start or migration of a VM."""
+_DENIED = ": Permission denied"
+
+
+class Role(Enum):
+    """The machines on which a check runs. Each value is the description in pyovn-checks(7)."""
+
+    HOST = "a host"
+    CENTRAL = "a central node"
+    CENTRAL_SERVERS = "a central node, unless --nb names a file"
+    NORTHBOUND_FILE = "any machine, if --nb names a file"
+    HOST_OR_CENTRAL = "a host or central node"
+    CLUSTER_MEMBER = "a cluster member"
+    COPY = "a backup server or relay"
+    SOUTHBOUND_SERVER = "the southbound server's machine"
+    RELAY = "a relay"
+    IPSEC_HOST = "a host with ovs-monitor-ipsec"
+    INTERCONNECTION = "a machine with ovn-ic"
+    DATABASE_FILES = "a machine with a database file"
+    REPLACED = "a machine on which `pyovn replace` has run"
+    PROBING_HOST = "a host, with --probe"
+    ANY = "every machine"
+
+
+class Check(NamedTuple):
+    test: Test
+    role: Role
+    needs_flows: bool = False
+    """Whether an unfinished restart of the switch causes faults of this check."""
+    sees_changes: bool = False
+    """Whether a change in progress looks like a fault."""
+
+
+CHECKS = {
+    "cluster": Check(redundancy.clusters, Role.CLUSTER_MEMBER),
+    "replication": Check(redundancy.replication, Role.COPY),
+    "central daemons": Check(daemons.central_daemons, Role.CENTRAL_SERVERS),
+    "database files": Check(database_files, Role.NORTHBOUND_FILE),
+    "switch": Check(daemons.switch_daemons, Role.HOST),
+    "ovn-controller": Check(daemons.controller, Role.HOST, needs_flows=True),
+    "southbound listeners": Check(listeners.southbound_listeners, Role.SOUTHBOUND_SERVER),
+    "relay listeners": Check(listeners.relay_listeners, Role.RELAY),
+    "other hosts": Check(other_hosts, Role.CENTRAL),
+    "gateways": Check(tunnels.gateways, Role.CENTRAL, sees_changes=True),
+    "identity": Check(tunnels.identity, Role.HOST),
+    "tunnels": Check(tunnels.endpoint, Role.HOST, needs_flows=True, sees_changes=True),
+    "transport zones": Check(tunnels.transport_zones, Role.HOST),
+    "bridge mappings": Check(physical.mappings, Role.HOST),
+    "uplinks": Check(physical.uplinks, Role.HOST),
+    "flows": Check(physical.flows, Role.HOST, needs_flows=True, sees_changes=True),
+    "OpenFlow ports": Check(port_config.dropping_ports, Role.HOST),
+    "MTUs": Check(mtus.mtus, Role.HOST),
+    "VM devices": Check(ports.devices, Role.HOST, sees_changes=True),
+    "port bindings": Check(ports.bindings, Role.HOST, needs_flows=True, sees_changes=True),
+    "conntrack": Check(datapath.conntrack, Role.HOST),
+    "slow path": Check(datapath.slow_path, Role.HOST),
+    "IPsec": Check(optional.ipsec, Role.IPSEC_HOST),
+    "ovn-ic": Check(optional.interconnection, Role.INTERCONNECTION),
+    "MAC bindings": Check(physical.mac_bindings, Role.HOST_OR_CENTRAL, sees_changes=True),
+    "MAC tables": Check(mac_tables, Role.HOST),
+    "disk space": Check(daemons.disk_space, Role.DATABASE_FILES),
+    "replacements": Check(replaced.replacements, Role.REPLACED),
+    "certificates": Check(tls_files.certificates, Role.ANY),
+    # The pings of this check find an absent peer, which the next check cannot tell from a firewall.
+    "path MTUs": Check(probes.path_mtus, Role.PROBING_HOST),
+    "tunnel probes": Check(probes.tunnel_traffic, Role.PROBING_HOST, needs_flows=True),
+    "next hops": Check(probes.next_hops, Role.PROBING_HOST),
+}
+"""All checks by name. The daemons come first, because their faults cause others."""
+
+
+class Result(NamedTuple):
+    """The outcome of one check. It has passed if there are no findings and `not_checked` is empty."""
+
+    check: str
+    findings: list[Finding]
+    not_checked: str
+    """The reason why the check could not run or finish."""
+    notes: Sequence[Finding] = ()
+
+
+def examine(node: Node, *, probe: bool) -> list[Result]:
+    """Run the checks that apply to the node.
+
+    There are none if it runs neither an Open vSwitch configured for OVN, nor a northbound database, nor a cluster
+    member, backup server, relay or `ovn-ic`. The checks that have found only symptoms come last.
+    """
+    roles = _roles(node, probe=probe)
+    if Role.HOST_OR_CENTRAL in roles:
+        daemons.read_sequence_numbers(node)
+    results = {name: result_of(name, check.test, node) for name, check in CHECKS.items() if check.role in roles}
+    if doubted := [name for name, result in results.items() if result.findings and CHECKS[name].sees_changes]:
+        node.system.sleep(CHANGE_S)
+        later = node.afresh()
+        for name in doubted:
+            results[name] = _lasting(results[name], result_of(name, CHECKS[name].test, later))
+    return sorted(results.values(), key=lambda result: are_only_symptoms(result.findings))
+
+
+def _roles(node: Node, *, probe: bool) -> set[Role]:
+    applies = {
+        Role.CLUSTER_MEMBER: bool(node.settled_clusters),
+        Role.COPY: node.has_relay or bool(redundancy.copies(node)),
+        Role.CENTRAL: node.is_central,
+        Role.CENTRAL_SERVERS: node.is_central and not node.reads_northbound_file,
+        Role.NORTHBOUND_FILE: node.reads_northbound_file,
+        Role.HOST: node.is_host,
+        Role.HOST_OR_CENTRAL: node.is_host or node.is_central,
+        Role.SOUTHBOUND_SERVER: node.has_southbound_server,
+        Role.RELAY: node.has_relay,
+        Role.IPSEC_HOST: node.is_host and node.has_ipsec_monitor,
+        Role.INTERCONNECTION: node.has_interconnection_daemon,
+        Role.REPLACED: bool(replaced.replaced_files(node)) or replaced.has_leftover_datapath(node),
+        Role.PROBING_HOST: node.is_host and probe,
+    }
+    if any(applies.values()):
+        applies |= {Role.ANY: True, Role.DATABASE_FILES: bool(node.database_files)}
+    return {role for role in applies if applies[role]}
+
+
+def _lasting(first: Result, second: Result) -> Result:
+    """The first result without the faults that have ended by the second.
+
+    A fault's sentence may change, but not together with its fix.
+    """
+    if second.not_checked:
+        return first
+    remaining = {text for finding in second.findings for text in (finding.problem, finding.fix)}
+    return first._replace(
+        findings=[finding for finding in first.findings if finding.problem in remaining or finding.fix in remaining]
+    )
+
+
+def result_of(name: str, check: Test, node: Node) -> Result:
+    """Run one check, and record a `CannotCheck` as the reason why it did not finish."""
+    if name in CHECKS and CHECKS[name].needs_flows and node.is_restart_unfinished:
+        return Result(name, [], "the restart of the switch is not finished")
+    findings = list[Finding]()
+    notes = list[Finding]()
+    try:
+        for finding in check(node):
+            # A daemon whose socket this user may not open seems not to answer, but may well be healthy.
+            if finding.evidence.endswith(_DENIED):
+                raise CannotCheck(f"{finding.evidence}; run pyovn doctor as root")
+            (notes if isinstance(finding, Note) else findings).append(
+                with_own_service(node, with_owners_fix(node, finding))
+            )
+    except CannotCheck as error:
+        return Result(name, findings, str(error), notes)
+    return Result(name, findings, "", notes)

@@ -1,0 +1,142 @@
+"""The interface through which checks access the machine, and the types of their results."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
+
+from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fix import Fix, as_seen_on, command
+from pyovn.diagnostics.model.database.fetch import PlainFetch
+from pyovn.diagnostics.model.network.errors import CannotCheck as CannotCheck
+
+if TYPE_CHECKING:
+    from pyovn.diagnostics.tools.probe.fault import Fault
+    from pyovn.diagnostics.tools.probe.host import Capture, Pattern, Watched
+
+IpObject: TypeAlias = dict[str, Any]
+"""A device or route, as `ip -j` describes it."""
+THIS_HOST = "this host"
+UNUSABLE_TLS_FILES = "cannot load the TLS files"
+"""The beginning of the error of `System.database` if a key or certificate is missing, damaged or mismatched."""
+
+
+class NoAnswer(CannotCheck):
+    """A daemon has not answered in time."""
+
+
+class Refused(CannotCheck):
+    """A daemon has replied to one request with an error. It may well answer others."""
+
+
+class UnreadableFile(CannotCheck):
+    """The copy of a database is missing or damaged. That says nothing about its server."""
+
+
+class OutOfTime(Exception):
+    """The time limit for all calls together has passed.
+
+    Unlike `NoAnswer`, this says nothing about the daemon that was asked.
+    """
+
+
+def failure_of(read: Callable[[], object]) -> str:
+    """The reason why a read fails; empty if it succeeds."""
+    try:
+        read()
+    except CannotCheck as error:
+        return str(error)
+    return ""
+
+
+class Finding(NamedTuple):
+    problem: str
+    evidence: str
+    fix: str
+    """A command that fixes the fault. Its placeholders are `Blank`s."""
+    port: str = ""
+    """The logical port, if the fault concerns only one port."""
+    peer: str = ""
+    """The remote endpoint, if the fault concerns only the tunnel to it."""
+
+
+def finding_of(fault: Evidence, evidence: str, port: str = "") -> Finding:
+    """The finding for a fault of the catalogue."""
+    return Finding(fault.sentence, evidence, as_seen_on(THIS_HOST, fault.remedy[0]), port)
+
+
+def finding_from(fault: Fault, *, port: str = "", peer: str = "") -> Finding:
+    """The finding for a fault that loses probes. If no command repairs it, the fix says how to go on."""
+    fix = fault.fix or fault.advice
+    if not isinstance(fix, Fix):
+        fix = command("pyovn", "doctor", "--probe", advice=f"again, after you {fix}")
+    return Finding(fault.problem, fault.evidence, fix, port, peer)
+
+
+class Note(Finding):
+    """A finding that is normal on a healthy host, but looks the same as a fault. It does not change the exit status."""
+
+    __slots__ = ()
+
+
+class Device(NamedTuple):
+    """A network device, which may be in another network namespace."""
+
+    mtu: int
+    mac: int
+    ips: frozenset[str]
+    """Its IP addresses. A port of a bridge or bond has none, because it cannot use them."""
+
+
+class Exit(NamedTuple):
+    """How a program ended."""
+
+    status: int
+    error: str
+    """The first line of its standard error."""
+
+
+class System(Protocol):
+    """Access to the machine. Every method raises `CannotCheck` if it fails or times out."""
+
+    def database(self, name: str, remote: str, tls: Mapping[str, str]) -> PlainFetch:
+        """Connect to a database, and return the function that fetches its rows."""
+
+    def close(self) -> None:
+        """Close the connections that `database` has opened."""
+
+    def ask(self, daemon: str, *words: str) -> str:
+        """A local daemon's reply to a management command."""
+
+    def command_line(self, daemon: str) -> Sequence[str]:
+        """The arguments of a local daemon."""
+
+    def run(self, *words: str) -> str:
+        """Run a program and return its standard output."""
+
+    def run_together(self, commands: Sequence[Sequence[str]]) -> list[Exit]:
+        """Run programs that mostly wait, at the same time. A nonzero exit status raises nothing."""
+
+    def read(self, path: str) -> str:
+        """The text of a file."""
+
+    def exists(self, path: str) -> bool:
+        """Whether there is such a file or socket."""
+
+    def certificate_end(self, path: str) -> int:
+        """The Unix time at which the first certificate of a PEM file expires."""
+
+    def capture(self, devices: Collection[Watched], patterns: Collection[Pattern]) -> Capture:
+        """Start to capture the frames that have any of the patterns, in both directions."""
+
+    def moved_mtu(self, device: Watched) -> int:
+        """The MTU of an internal port's device that has been moved to another network namespace."""
+
+    def other_end(self, device: str) -> Device:
+        """The other end of a veth pair, in whichever network namespace it is."""
+
+    def now(self) -> float:
+        """The current Unix time, in seconds."""
+
+    def sleep(self, seconds: float) -> None:
+        """Pause between two samples. This is part of the interface so that tests need not wait."""

@@ -1,0 +1,361 @@
+"""Checks of the host's identity, and of its tunnels."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.hosts import Host
+from pyovn.catalogue.placement import GATEWAYS, Gateway, without_host
+from pyovn.catalogue.ports import Port, without_remote_host
+from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, obstacles, tunnel_fault, tunnel_overhead
+from pyovn.catalogue.uplinks import without_transit_gateway
+from pyovn.core.listing import some_of
+from pyovn.diagnostics.model.network.addresses import parse_address
+from pyovn.diagnostics.model.network.view import datapath_of
+from pyovn.diagnostics.model.network.words import atom, called, command, vsctl
+from pyovn.diagnostics.tools.doctor.node import UNREGISTERED, Node
+from pyovn.diagnostics.tools.doctor.routing import needed_peers
+from pyovn.diagnostics.tools.doctor.services import restart, restart_switch
+from pyovn.diagnostics.tools.doctor.symptoms import Symptom
+from pyovn.diagnostics.tools.doctor.system import (
+    THIS_HOST,
+    CannotCheck,
+    Finding,
+    IpObject,
+    Note,
+    failure_of,
+    finding_from,
+    finding_of,
+)
+from pyovn.diagnostics.tools.doctor.tunnel_faults import UDP_PORTS, firewall_fault, remote_of, route_of, silent
+from pyovn.packet.address_list import is_loopback
+from pyovn.packet.bfd_session import ADMINISTRATIVE, DIAGNOSTICS
+from pyovn.schemas import sb, vswitch
+from pyovn.schemas.sb_settings import ChassisConfig, DatapathIds, HAChassisIds, PortOptions
+from pyovn.schemas.vswitch_settings import HostIds
+
+_BETWEEN_ZONES = ChassisConfig.is_interconn, ChassisConfig.is_remote
+_INTERCONNECT = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-is-interconn=true")
+MAX_PEERS = 16
+"""The maximum number of tunnel peers whose routes are looked up, or that are probed."""
+
+
+def rivals(node: Node) -> list[Host]:
+    """The other chassis that have this host's tunnel endpoint."""
+    name = HostIds.system_id(node.settings)
+    endpoints = node.configured.ips
+    return [row for row in node.all_chassis if row.name != name and not row.ips.isdisjoint(endpoints)]
+
+
+def identity(node: Node) -> Iterator[Finding]:
+    """Check that the host is registered under its `system-id`, and that no other chassis has its tunnel endpoint."""
+    name = HostIds.system_id(node.settings)
+    # If the endpoint is not this host's address, the other chassis is its rightful owner.
+    if rivals(node) and not any(wrong_endpoints(node)):
+        for row in rivals(node):
+            problem = f"chassis {row.name} has this host's tunnel endpoint; has the host's system-id changed?"
+            restore = vsctl("set", "Open_vSwitch", ".", "external_ids:system-id=" + atom(row.name))
+            yield Finding(
+                problem,
+                f"system-id is {name or 'not set'}",
+                f"{restore}  # or {command('ovn-sbctl', 'chassis-del', row.name)}",
+            )
+    if not rivals(node) and node.is_unregistered:
+        # Raise `CannotCheck` unless ovn-controller answers. A stopped one has removed the row, and another check
+        # reports that daemon.
+        node.system.ask("ovn-controller", "connection-status")
+        evidence = f"no Chassis row is called {name}" if name else "external_ids:system-id is not set"
+        yield Symptom("this host is not registered in the southbound database", evidence, restart("controller"))
+
+
+def gateways(node: Node) -> Iterator[Finding]:
+    """Check that each router's gateway has a host, and so has each port of another availability zone."""
+    remote = node.bindings("type", ["remote"])
+    # With ovn-ic, remote ports have no `requested-chassis`. ovn-kubernetes gives one to each.
+    placed_by_cms = {row.datapath for row in remote if PortOptions.requested_chassis(row.options)}
+    for row in remote:
+        if row.datapath in placed_by_cms and not row.chassis:
+            yield finding_of(
+                without_remote_host(Port(row.logical_port, row.options)), "its port binding has no chassis"
+            )
+    unclaimed = _gateways_without_host(node)
+    here = [wanted for wanted in unclaimed if node.is_unregistered and HostIds.system_id(node.settings) in wanted]
+    for wanted, found in sorted(unclaimed.items()):
+        if wanted not in here:
+            fault = without_host(sorted(found, key=lambda gateway: gateway.column.name), wanted, node.all_chassis)
+            yield finding_of(fault, "no chassis has the port binding; that also happens if a host's system-id changes")
+    yield from _transit_gateways(node, {row.datapath for row in remote} - placed_by_cms)
+    if here:
+        # The checks of the host report the reason.
+        raise CannotCheck(UNREGISTERED)
+
+
+def _gateways_without_host(node: Node) -> dict[tuple[str, ...], list[Gateway]]:
+    """The unbound gateways, by the names of the hosts that they are assigned to.
+
+    The switches' ports only follow their routers'.
+    """
+    ports = [row for row in node.bindings("type", GATEWAYS) if not row.chassis]
+    groups = _group_members(node, ports)
+    found: dict[tuple[str, ...], dict[Row, Gateway]] = {}
+    for row, datapath in _with_datapaths(node, ports):
+        router = datapath_of(datapath)
+        if record := PortOptions.distributed_port(row.options):
+            wanted = [HAChassisIds.chassis_name(member.external_ids) for member in groups.get(row.ha_chassis_group, ())]
+            column = Row("Logical_Router_Port", record, "gateway_chassis")
+        elif host := PortOptions.l3gateway_chassis(row.options):
+            wanted = [host]
+            record = router.name or router.northbound
+            column = Row("Logical_Router", called(router), "options", router.northbound)
+        if record and router.is_router:
+            found.setdefault(tuple(sorted(filter(None, wanted))), {})[column] = Gateway(column, record, bool(row.up))
+    return {wanted: list(some.values()) for wanted, some in found.items()}
+
+
+def _with_datapaths(node: Node, ports: list[sb.PortBinding]) -> list[tuple[sb.PortBinding, sb.DatapathBinding]]:
+    datapaths = {
+        row.uuid: row
+        for row in node.with_uuids(sb.DatapathBinding, "tunnel_key external_ids", (row.datapath for row in ports))
+    }
+    return [(row, datapaths[row.datapath]) for row in ports if row.datapath in datapaths]
+
+
+def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Finding]:
+    """The findings for router ports on transit switches whose host ovn-ic cannot announce to the other availability
+    zones.
+
+    `shared` has the datapaths with ovn-ic's remote ports. Those that are transit routers need no gateway.
+    """
+    datapaths = node.with_uuids(sb.DatapathBinding, "external_ids", shared)
+    sides = node.ports_on(row.uuid for row in datapaths if DatapathIds.logical_router not in row.external_ids)
+    ports = node.bindings("logical_port", filter(None, (PortOptions.peer(side.options) for side in sides)))
+    redirects = node.bindings(
+        "logical_port", filter(None, (PortOptions.chassis_redirect_port(row.options) for row in ports))
+    )
+    by_name = {row.logical_port: row for row in redirects}
+    groups = _group_members(node, redirects)
+    unannounced = [row for row in node.all_chassis if not any(flag(row.other_config) for flag in _BETWEEN_ZONES)]
+    for row in ports:
+        port = row.logical_port
+        redirect = PortOptions.chassis_redirect_port(row.options)
+        if row.type == "patch" and not redirect:
+            yield finding_of(without_transit_gateway(port), "it is a distributed port on a transit switch")
+        placed = by_name.get(redirect, row)
+        members = (each.chassis for each in groups.get(placed.ha_chassis_group, ()))
+        roles: dict[str | None, str] = dict.fromkeys(members, "a standby gateway")
+        roles[placed.chassis] = "the gateway"
+        for host in unannounced:
+            if host.uuid in roles:
+                problem = f"{host.name}, {roles[host.uuid]} of {port}, is not announced to the other availability zones"
+                yield Finding(
+                    problem, "its chassis lacks other_config:is-interconn", f"{_INTERCONNECT}  # on {host.name}"
+                )
+
+
+def _group_members(node: Node, ports: list[sb.PortBinding]) -> dict[str | None, list[sb.HAChassis]]:
+    """The members of each HA chassis group that these port bindings have."""
+    groups = node.with_uuids(sb.HAChassisGroup, "ha_chassis", (row.ha_chassis_group for row in ports))
+    members = node.with_uuids(
+        sb.HAChassis, "chassis external_ids", (uuid for group in groups for uuid in group.ha_chassis)
+    )
+    by_uuid = {row.uuid: row for row in members}
+    return {group.uuid: [by_uuid[uuid] for uuid in group.ha_chassis if uuid in by_uuid] for group in groups}
+
+
+def endpoint(node: Node) -> Iterator[Finding]:
+    """Check that the host has its tunnel endpoint and a usable tunnel type, and that BFD is up wherever it runs."""
+    yield from (wrong := list(wrong_endpoints(node)))
+    yield from tunnel_faults(node, has_wrong_endpoint=bool(wrong))
+
+
+def tunnel_faults(node: Node, *, has_wrong_endpoint: bool) -> Iterator[Finding]:
+    # Check BFD only if the endpoints are right. A wrong endpoint also takes BFD down, which would be mistaken for a
+    # firewall.
+    if not has_wrong_endpoint:
+        yield from _broken_tunnels(node)
+    yield from _large_keys(node)
+    if remote := [row for row in node.all_chassis if ChassisConfig.is_remote(row.other_config)]:
+        yield from _not_interconnected(node, remote)
+    yield from list(_wrong_types(node)) or _missing_tunnels(node, Kind.TUNNEL_TYPE)
+
+
+def _not_interconnected(node: Node, remote: list[Host]) -> Iterator[Finding]:
+    """The finding if this host has no tunnel to the `remote` chassis, although it needs one or no other host is a
+    gateway to them.
+    """
+    ends = {remote_of(row) for row in node.bridges.get(node.integration_bridge, ()) if row.type in UDP_PORTS}
+    if not ends.isdisjoint(["flow", *(ip for row in remote for ip in row.ips)]):
+        return
+    # Raise `CannotCheck` if this host is unregistered, because it then has neither tunnels nor its settings in the
+    # database.
+    own = node.chassis
+    problem = "there is no tunnel to the other availability zones"
+    if not any(ChassisConfig.is_interconn(row.other_config) for row in node.all_chassis):
+        evidence = (
+            f"they have the chassis {some_of(sorted(row.name for row in remote))}, but no host here has "
+            "ovn-is-interconn"
+        )
+        yield Finding(problem, evidence, _INTERCONNECT)
+    elif not ChassisConfig.is_interconn(own.other_config):
+        for peer, port in needed_peers(node, remote)[:1]:
+            yield Finding(
+                problem, f"{port} needs one to {peer.name}, but this host lacks ovn-is-interconn", _INTERCONNECT
+            )
+
+
+def _missing_tunnels(node: Node, kind: Kind) -> Iterator[Finding]:
+    """The findings for the hosts to which this one needs a tunnel that a fault of this kind prevents: one
+    for each fix.
+    """
+    own = node.configured
+    findings = dict[str, Finding]()
+    apart = [host for host in node.all_chassis if host.name != own.name and kind in obstacles(own, host)]
+    for peer, port in needed_peers(node, apart):
+        finding = finding_of(tunnel_fault(kind, peer, own, node.all_chassis), f"{port} needs that tunnel")
+        findings.setdefault(finding.fix, finding)
+    yield from findings.values()
+
+
+def _hypervisors(node: Node) -> list[Host]:
+    return [row for row in node.all_chassis if not ChassisConfig.is_vtep(row.other_config)]
+
+
+def _large_keys(node: Node) -> Iterator[Finding]:
+    """The findings for this host's ports, and their switches and routers, whose tunnel keys VXLAN cannot carry."""
+    hosts = {ip for row in _hypervisors(node) for ip in row.ips}
+    if not any(tunnel.type == "vxlan" and remote_of(tunnel) in hosts for tunnel in tunnels(node)):
+        return
+    ports = _with_datapaths(node, [row for row in node.bound_ports if row.datapath not in node.localnets])
+    evidence = "this host has a VXLAN tunnel to another host"
+    for fault in dict.fromkeys(large_datapath_key(datapath) for _, datapath in ports):
+        if fault:
+            yield finding_of(fault, evidence)
+    for port, datapath in ports:
+        if fault := large_port_key(port, datapath):
+            yield finding_of(fault, evidence, port.logical_port)
+
+
+def _wrong_types(node: Node) -> Iterator[Finding]:
+    text = node.settings.get(HostIds.ovn_encap_type, "")
+    own = node.configured
+    others = [row.types for row in _hypervisors(node) if row.ips.isdisjoint(own.ips)]
+    usable = sorted(set().union(*others) or {*UDP_PORTS, *(kind for row in node.all_chassis for kind in row.types)})
+    if own.types.isdisjoint(usable):
+        fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-type={usable[0]}")
+        yield Finding(
+            "this host has no tunnel type that other hosts use", f"ovn-encap-type is {text or 'not set'}", fix
+        )
+
+
+def transport_zones(node: Node) -> Iterator[Finding]:
+    """Check that the host has a transport zone in common with each host that its VMs can reach only through
+    a tunnel.
+    """
+    _ = node.chassis
+    yield from _missing_tunnels(node, Kind.TRANSPORT_ZONE)
+
+
+def wrong_endpoints(node: Node) -> Iterator[Finding]:
+    """Check that other hosts can use each tunnel endpoint to reach this host."""
+    own = sorted(
+        {info["local"] for device in node.devices.values() for info in device["addr_info"] if info["scope"] == "global"}
+    )
+    fix = vsctl(
+        "set", "Open_vSwitch", ".", "external_ids:ovn-encap-ip=" + atom(own[0] if len(own) == 1 else Blank("IP"))
+    )
+    for address in sorted(node.configured.ips) or [""]:
+        if is_loopback(address):
+            if tunnels(node):
+                yield Finding(f"the tunnel endpoint {address} is a loopback address", "other hosts exist", fix)
+        elif address not in own:
+            problem = (
+                f"the tunnel endpoint {address} is not an address of this host"
+                if address
+                else "no tunnel endpoint is set"
+            )
+            yield Finding(problem, f"its addresses are {some_of(own)}", fix)
+
+
+def _broken_tunnels(node: Node) -> Iterator[Finding]:
+    # Raise `CannotCheck` unless ovs-vswitchd answers, because `bfd_status` is up to date only while it runs.
+    _ = node.switch_version
+    own = node.configured
+    peers = list(map(remote_of, tunnels(node)))
+    for at, tunnel in enumerate(tunnels(node)):
+        # Describe the peer by the tunnel alone, because this fault may also cut the host off from the southbound
+        # database.
+        peer = own._replace(hostname="its peer", ips=frozenset([remote_of(tunnel)]))
+        if Kind.ADDRESS_FAMILY in obstacles(own, peer):
+            hosts = [own, *(own._replace(ips=frozenset([address])) for address in peers)]
+            yield finding_of(
+                tunnel_fault(Kind.ADDRESS_FAMILY, peer, own, hosts), f"{tunnel.name} leads to that address"
+            )
+        elif at < MAX_PEERS and (reason := _missing_route(node, tunnel)):
+            fix = (
+                command("ip", "route", "add", remote_of(tunnel), "via", Blank("GATEWAY"))
+                + "  # or correct the endpoint's prefix length"
+            )
+            yield Finding(f"there is no route to the tunnel peer {remote_of(tunnel)}", reason, fix)
+        elif error := tunnel.error:
+            yield Finding(f"the tunnel to {remote_of(tunnel)} could not be created", error, restart_switch(node))
+        elif gateway := _gateway_on_standby(tunnel):
+            evidence = f"BFD is {DIAGNOSTICS[ADMINISTRATIVE].lower()} on {tunnel.name}"
+            yield Note(
+                f"{gateway} is on standby after a restart",
+                evidence,
+                "ovs-appctl bfd/standby  # on that gateway; it ends by itself",
+            )
+        elif tunnel.bfd_status.get("state", "up") != "up":
+            yield _blocked(node, tunnel)
+
+
+def _gateway_on_standby(tunnel: vswitch.Interface) -> str:
+    """The end of a working tunnel that reports BFD as down on purpose; empty if there is none."""
+    status = tunnel.bfd_status
+    on_purpose = DIAGNOSTICS[ADMINISTRATIVE]
+    if status.get("diagnostic") == on_purpose and status.get("forwarding") == "true":
+        return "this gateway"
+    return (
+        f"the gateway {remote_of(tunnel)}"
+        if (status.get("state"), status.get("remote_diagnostic")) == ("init", on_purpose)
+        else ""
+    )
+
+
+def _missing_route(node: Node, tunnel: vswitch.Interface) -> str:
+    """The kernel's error if neither it nor the switch has a route to a tunnel's other end; otherwise empty."""
+    error = failure_of(lambda: route_of(node, tunnel))
+    # The userspace datapath can have routes of its own.
+    return (
+        error
+        if "Network is unreachable" in error and not node.reply("ovs-vswitchd", "ovs/route/lookup", remote_of(tunnel))
+        else ""
+    )
+
+
+def _blocked(node: Node, tunnel: vswitch.Interface) -> Finding:
+    """The finding for a tunnel on which BFD is down."""
+    firewalls = (firewall_fault(node, tunnel, THIS_HOST, is_outgoing=is_outgoing) for is_outgoing in (True, False))
+    fault = next(filter(None, firewalls), None) or silent(
+        node, tunnel, f"BFD is {tunnel.bfd_status['state']} on {tunnel.name}"
+    )
+    return finding_from(fault, peer=remote_of(tunnel))
+
+
+def tunnels(node: Node) -> list[vswitch.Interface]:
+    """The interfaces of the tunnels to other hosts."""
+    interfaces = node.bridges.get(node.integration_bridge, ())
+    return sorted((row for row in interfaces if row.type in UDP_PORTS and parse_address(remote_of(row))), key=remote_of)
+
+
+def overhead(tunnel: vswitch.Interface) -> int:
+    """The bytes that a tunnel adds to an IP packet."""
+    return tunnel_overhead(tunnel.type, remote_of(tunnel))
+
+
+def underlay_device(node: Node, tunnel: vswitch.Interface) -> IpObject:
+    """The device by which a tunnel's packets leave."""
+    return node.devices[route_of(node, tunnel)["dev"]]

@@ -1,0 +1,150 @@
+"""Splits the difference between two states into edits, and builds the states in which only some of them are made."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator
+from typing import Any, NamedTuple
+
+from pyovn.diagnostics.model.database.fetch import elements
+from pyovn.diagnostics.tools.history.rows import Key, Rows, children, is_root, name_of, parents, references
+from pyovn.diagnostics.tools.history.timeline import changes_between
+from pyovn.ovsdb.change import Change, changed_columns
+from pyovn.ovsdb.row import Table, columns_of, make, replaced, values_of
+
+FEW_VALUES = 4
+"""A set of values, such as a port's addresses, is one edit unless it has more members. Half of a replacement would be a
+state that nobody has made.
+"""
+
+
+class Edit(NamedTuple):
+    """A smallest part of a change.
+
+    A row that is no root comes and goes with the edit of the column that refers to it.
+    """
+
+    key: Key
+    column: str = ""
+    """Empty for the insertion or deletion of a root row. Each member of its sets of references is a further edit."""
+    member: Any = None
+    """The member of a set or the key of a map; None for the whole column."""
+
+
+def edits_of(change: Change) -> Iterator[Edit]:
+    key = (change.table, change.uuid)
+    referring = references(change.table)
+    if change.old is None or change.new is None:
+        row = change.old or change.new
+        if row is not None and is_root(change.table):
+            yield Edit(key)
+            for column in (name for name, reference in referring.items() if reference.is_set):
+                yield from (Edit(key, column, member) for member in elements(row, column))
+        return
+    for column in changed_columns(change):
+        old = getattr(change.old, column)
+        new = getattr(change.new, column)
+        if isinstance(old, dict):
+            yield from (Edit(key, column, name) for name in sorted({name for name, _ in old.items() ^ new.items()}))
+        elif isinstance(old, tuple) and (column in referring or max(len(old), len(new)) > FEW_VALUES):
+            yield from (Edit(key, column, member) for member in sorted({*old} ^ {*new}))
+        else:
+            yield Edit(key, column)
+
+
+def edits_between(older: Rows, newer: Rows) -> list[Edit]:
+    return [edit for change in changes_between(older, newer) for edit in edits_of(change)]
+
+
+def reverted(rows: Rows, older: Rows, edits: Iterable[Edit]) -> Rows:
+    """A state with these edits taken back to the values of `older`."""
+    found = {key: row for key, row in older.items() if not is_root(key[0])} | rows
+    members: dict[Key, dict[str, set[Any]]] = {}
+    for key, column, member in edits:
+        if column:
+            members.setdefault(key, {}).setdefault(column, set()).add(member)
+        elif key in older:
+            found[key] = replaced(
+                older[key], {name: () for name, reference in references(key[0]).items() if reference.is_set}, ""
+            )
+        else:
+            found.pop(key, None)
+    for key, columns in members.items():
+        if key in found:
+            values = {
+                name: _value(getattr(found[key], name), getattr(older.get(key), name, ()), some)
+                for name, some in columns.items()
+            }
+            found[key] = replaced(found[key], values, "")
+    return _consistent(found)
+
+
+def _value(now: Any, old: Any, members: set[Any]) -> Any:
+    """A column's value with these members as they were in `old`."""
+    if None in members:
+        return old
+    if isinstance(now, dict):
+        kept = {name: value for name, value in now.items() if name not in members}
+        return dict(sorted((kept | {name: old[name] for name in members if name in old}).items()))
+    return tuple(sorted({*now} - members | {*old} & members))
+
+
+def _consistent(rows: Rows) -> Rows:
+    """Drop the rows that no root leads to, and the references to missing rows."""
+    found = {}
+    waiting = [key for key in rows if is_root(key[0])]
+    while waiting:
+        key = waiting.pop()
+        if key in rows and key not in found:
+            found[key] = rows[key]
+            waiting += children(rows[key])
+    for key, row in found.items():
+        for column, reference in references(key[0]).items():
+            held = elements(row, column)
+            alive = tuple(uuid for uuid in held if (reference.target, uuid) in found)
+            if len(alive) < len(held):
+                found[key] = replaced(found[key], {column: alive if reference.is_set else None}, "")
+    return found
+
+
+def aligned(older: Rows, newer: Rows) -> Rows:
+    """The older state, in which each row that was later deleted and made again has its new uuid.
+
+    Restoring a backup does that to all.
+    """
+    gone = _by_identity(older, newer)
+    come = _by_identity(newer, older)
+    uuids = {old: new for identity, some in gone.items() for old, new in zip(some, come.get(identity, ()))}
+    if not uuids:
+        return older
+    found = {}
+    for key, row in older.items():
+        values = values_of(row)
+        uuid = uuids.get(key, key)[1]
+        for column, reference in references(key[0]).items():
+            held = tuple(sorted(uuids.get((reference.target, each), (None, each))[1] for each in elements(row, column)))
+            values[column] = held if reference.is_set else next(iter(held), None)
+        moved = make(key[0], uuid, values.values())
+        found[key[0], uuid] = row if uuid == row.uuid and columns_of(moved) == columns_of(row) else moved
+    return found
+
+
+def _by_identity(rows: Rows, others: Rows) -> dict[Hashable, list[Key]]:
+    """The rows that the other state lacks. A row is identified by its name, or else by its parent and its values."""
+    holders = parents(rows)
+    found = dict[Hashable, list[Key]]()
+
+    def identity(key: Key) -> Hashable:
+        table = key[0]
+        row = rows[key]
+        if table.__table__ == "NB_Global" or (name_of(row) and table.__table__ != "ACL"):
+            return table, name_of(row)
+        return table, identity(holders[key]) if key in holders else None, _own_values(row)
+
+    for key in rows:
+        if key not in others:
+            found.setdefault(identity(key), []).append(key)
+    return found
+
+
+def _own_values(row: Table) -> str:
+    return repr([value for name, value in values_of(row).items() if name not in references(type(row))])

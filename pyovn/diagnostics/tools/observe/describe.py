@@ -1,0 +1,148 @@
+"""Describes sampled packets in terms of the logical network. ovn-controller runs this code for `pyovn observe`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cache, partial
+
+from msgspec import DecodeError, json
+from msgspec.structs import replace
+
+from pyovn.catalogue.hosts import hosts_of
+from pyovn.catalogue.tunnels import obstacles, tunnel_fault
+from pyovn.core.management import CommandError
+from pyovn.diagnostics.model.network.stages import is_refusal
+from pyovn.diagnostics.tools.observe.causes import TraceStep, cause_of
+from pyovn.diagnostics.tools.observe.ends import Directory, name_of
+from pyovn.diagnostics.tools.observe.event import Described, DescribeReply, DescribeRequest, End, Explanation, Sampled
+from pyovn.logical.tables import pipeline_of
+from pyovn.logical.uses import action_uses
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMPV6
+from pyovn.query import Engine
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import FlowIds
+
+MAX_COOKIES = 10_000
+_NEIGHBOR_DISCOVERY = range(130, 144)
+"""The ICMPv6 types of neighbor discovery and MLD."""
+_ON_PURPOSE = ("acl", "acl-default", "port-security", "disabled")
+
+
+def reply(db: Engine, flows: dict[int, str], request: str) -> str:
+    """Describe the packets in `request`, a JSON `DescribeRequest` from `pyovn observe`, and return the JSON
+    `DescribeReply`.
+
+    `flows` caches logical flows by their cookies, which are the first 32 bits of their uuids.
+    """
+    try:
+        question = json.decode(request, type=DescribeRequest)
+    except DecodeError as error:
+        raise CommandError(f"not a request of pyovn observe: {error}") from None
+    if len(flows) > MAX_COOKIES:
+        flows.clear()
+    trails = {packet.trail for packet in question.packets}
+    cookies = {cookie for trail in trails for table, cookie, _ in trail if cookie and _is_logical(table)}
+    if missing := {f"{cookie:08x}" for cookie in cookies if db.get(sb.LogicalFlow, flows.get(cookie, "")) is None}:
+        flows |= {int(ref[:8], 16): ref for ref in db.every(sb.LogicalFlow) if ref[:8] in missing}
+    directory = Directory(db)
+    unknown = [name for name in question.names if not directory.knows(name)]
+    passed = cache(partial(_passed, db, flows, directory))
+    return json.encode(
+        DescribeReply([_describe(db, directory, packet, passed(packet.trail)) for packet in question.packets], unknown)
+    ).decode()
+
+
+def _passed(
+    db: Engine, flows: dict[int, str], directory: Directory, trail: Sequence[tuple[int, int, int]]
+) -> list[TraceStep]:
+    """The logical flows that a packet has matched.
+
+    Empty if the last flow is unknown, so that no earlier flow is blamed wrongly.
+    """
+    steps: list[TraceStep] = []
+    for _, cookie, key in (each for each in trail if each[1] and _is_logical(each[0])):
+        flow = db.get(sb.LogicalFlow, flows.get(cookie, ""))
+        datapath = directory.datapath(key)
+        if flow is None or datapath is None:
+            steps.clear()
+        else:
+            is_router = FlowIds.stage_name(flow.external_ids).startswith("lr_")
+            steps.append(TraceStep(flow, f"{'router' if is_router else 'switch'} {name_of(datapath)}"))
+    return steps
+
+
+def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequence[TraceStep]) -> Described | None:
+    near = directory.datapath(next((key for _, _, key in packet.trail[::-1] if key), 0))
+    # ovn-controller answers the other packets that it gets, or buffers them until their next hop is resolved.
+    if packet.fate == "to-controller" and not (passed and is_refusal(passed[-1].flow.actions)):
+        return None
+    source = packet.src or packet.eth_src
+    destination = packet.dst or packet.eth_dst
+    receiver = directory.behind(packet.out_port) or directory.owner(destination, near)
+    to = directory.end(destination, receiver)
+    cause = by_switch(packet) or (cause_of(db, packet, passed) if passed else by_table(packet))
+    if cause.kind == "undelivered" and receiver is not None and not receiver.type:
+        cause = _undelivered(db, cause, receiver, next(iter(to.names), receiver.logical_port))
+    if (is_chatter(packet) and cause.kind not in _ON_PURPOSE) or (passed and _answers_too_big(passed[-1])):
+        return None
+    sender = directory.end(source, directory.behind(packet.in_port) or directory.owner(source, near))
+    return Described(sender, to, packet.fate != "new", cause)
+
+
+def _undelivered(db: Engine, cause: Explanation, receiver: sb.PortBinding, name: str) -> Explanation:
+    """The `cause` with the reason why this host cannot send to a VM, if that is known."""
+    # Import late, because the command `pyovn observe` loads this module too.
+    from pyovn.controller.host.chassis import chassis_ref
+
+    if receiver.chassis is None:
+        return Explanation("unbound", f"port {name} is not bound to a host", logical_flow=cause.logical_flow)
+    rows = list(filter(None, (db.get(sb.Chassis, ref) for ref in (chassis_ref(db) or "", receiver.chassis))))
+    hosts = hosts_of(rows, filter(None, (db.get(sb.Encap, ref) for row in rows for ref in row.encaps)))
+    if len(hosts) == 2 and (kinds := obstacles(*hosts)):
+        return replace(cause, text=tunnel_fault(kinds[0], hosts[0], hosts[1], hosts).sentence)
+    return cause
+
+
+def without_agent(packet: Sampled) -> Described | None:
+    """Describe a packet from the sample of ovs-vswitchd alone, without ovn-controller."""
+    if packet.fate == "to-controller" or is_chatter(packet):
+        return None
+    ends = End(packet.src or packet.eth_src), End(packet.dst or packet.eth_dst)
+    return Described(*ends, packet.fate != "new", by_switch(packet) or by_table(packet))
+
+
+def by_switch(packet: Sampled) -> Explanation | None:
+    """Explain the outcomes that ovs-vswitchd decides without a logical flow: a new connection, an exceeded MTU or a
+    full conntrack zone. None for others.
+    """
+    return {
+        "new": Explanation("forwarded", f"out by {packet.out_port}"),
+        "too-big": Explanation("mtu", f"longer than the MTU of {packet.mtu}, reported by {packet.reporter}"),
+        "zone-full": Explanation("zone-full", f"conntrack zone {packet.zone} is full, with {packet.limit} connections"),
+    }.get(packet.fate)
+
+
+def by_table(packet: Sampled) -> Explanation:
+    """A cause that names the packet's last OpenFlow flow."""
+    if not packet.trail:
+        return Explanation("openflow", f"no flow for packets of {packet.in_port or 'the switch itself'}")
+    table, cookie, _ = packet.trail[-1]
+    return Explanation("openflow", f"at or after the flow with cookie {cookie:#x} in OpenFlow table {table}")
+
+
+def is_chatter(packet: Sampled) -> bool:
+    """Whether drops of such packets are normal: broadcasts, multicasts, ARP and neighbor discovery."""
+    is_discovery = packet.eth_type == ETH_IPV6 and packet.protocol == ICMPV6 and packet.src_port in _NEIGHBOR_DISCOVERY
+    return is_discovery or packet.eth_type not in (ETH_IPV4, ETH_IPV6) or bool(int(packet.eth_dst[:2], 16) & 1)
+
+
+def _answers_too_big(last: TraceStep) -> bool:
+    """Whether the logical flow answers an oversized packet with an ICMP error.
+
+    Such a drop is reported when that error is sampled.
+    """
+    return action_uses(last.flow.actions).calls("icmp4.frag_mtu", "icmp6.frag_mtu")
+
+
+def _is_logical(table: int) -> bool:
+    return pipeline_of(table) is not None

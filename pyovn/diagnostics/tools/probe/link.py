@@ -1,0 +1,131 @@
+"""Tests whether a neighbor on a physical network answers ARP or neighbor discovery.
+
+The request is sent twice: from the addresses of the router or VM that needs the neighbor, and from the network card's
+own MAC address. A hypervisor or a switch port that filters MAC addresses passes only the second.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from pyovn.catalogue.fix import command
+from pyovn.diagnostics.model.network.addresses import PortAddress
+from pyovn.diagnostics.tools.probe.fault import Fault
+from pyovn.diagnostics.tools.probe.host import Card, LearnedMac, Uplink, Watched
+from pyovn.diagnostics.tools.probe.packets import NeighborQuery
+from pyovn.diagnostics.tools.probe.session import SHORT_WAITS_S, Session, Trial
+from pyovn.packet.address import format_mac, link_local
+
+
+class Link(NamedTuple):
+    """A neighbor that a logical port needs."""
+
+    uplink: Uplink
+    neighbor: PortAddress
+    title: str
+    """The neighbor's name in messages, such as `the next hop 172.16.0.1 of r1-outside`."""
+    port: str
+    """The router port or VM's port. Its addresses are used only while this host holds it."""
+    sender: PortAddress | None
+    learned: LearnedMac | None = None
+    """The router's MAC binding for the neighbor."""
+
+
+class LinkResult(NamedTuple):
+    """A link that neither works nor has a fault could not be tested."""
+
+    works: bool = False
+    fault: Fault | None = None
+    is_stale: bool = False
+    """Whether the fault is only in the router's MAC binding."""
+
+
+def probe_link(session: Session, link: Link) -> LinkResult:
+    if not link.uplink.is_watched:
+        return LinkResult()
+    by_card = _from_card(session, link.uplink, link.neighbor, SHORT_WAITS_S)
+    # A reply to the router's own request would correct its binding, and so hide the fault.
+    if by_card and (fault := _stale(link, by_card)):
+        return LinkResult(fault=fault, is_stale=True)
+    if link.sender is None or not session.host.holds(link.port):
+        return LinkResult(works=bool(by_card and by_card.reply))
+    own = Trial(NeighborQuery(link.sender, link.neighbor), link.uplink.entrance, link.uplink.devices)
+    session.run([own], _devices(link.uplink), SHORT_WAITS_S)
+    if own.reply:
+        fault = _stale(link, own)
+        return LinkResult(works=fault is None, fault=fault, is_stale=fault is not None)
+    return LinkResult(fault=_unanswered(link, own, by_card))
+
+
+def second_owner(session: Session, link: Link) -> Fault | None:
+    """The fault if another machine on the physical network answers for the sender's IP address."""
+    if link.sender is None:
+        return None
+    trial = _from_card(session, link.uplink, link.sender, SHORT_WAITS_S[:1])
+    if trial is None or trial.reply is None or trial.reply.mac == link.sender.mac:
+        return None
+    other = format_mac(trial.reply.mac)
+    problem = (
+        f"another machine on the physical network {link.uplink.network} has the address {link.sender} of {link.port}"
+    )
+    evidence = f"{other} answers {trial.probe.title} for it on {link.uplink.title}"
+    return Fault(problem, evidence, advice=f"give the machine with the MAC address {other} another IP address")
+
+
+def _devices(uplink: Uplink) -> list[Watched]:
+    return [Watched(name) for name in uplink.devices]
+
+
+def _from_card(session: Session, uplink: Uplink, wanted: PortAddress, waits_s: tuple[float, ...]) -> Trial | None:
+    """Ask from a card's own MAC address.
+
+    A member of a bond is not used, because it may share that address with the active member.
+    """
+    card = next((card for card in uplink.cards if not card.is_bonded), None)
+    if card is None:
+        return None
+    trial = Trial(NeighborQuery(_address_of(card, ipv6=wanted.ipv6), wanted), card.entrance, [card.name])
+    session.run([trial], [Watched(card.name)], waits_s)
+    return trial
+
+
+def _address_of(card: Card, *, ipv6: bool) -> PortAddress:
+    """An ARP request from 0.0.0.0 changes no neighbor's cache (RFC 5227).
+
+    A solicitation from :: would be answered to all nodes.
+    """
+    return PortAddress(link_local(card.mac) if ipv6 else 0, ipv6, -1, card.mac)
+
+
+def _stale(link: Link, trial: Trial) -> Fault | None:
+    if trial.reply is None or link.learned is None or link.learned.mac == trial.reply.mac:
+        return None
+    problem = (
+        f"the MAC binding of {link.learned.router_port} for {link.neighbor} is stale: it has "
+        f"{format_mac(link.learned.mac)}"
+    )
+    evidence = f"{format_mac(trial.reply.mac)} answers {trial.probe.title} for that address"
+    return Fault(problem, evidence, command("ovn-sbctl", "destroy", "MAC_Binding", link.learned.uuid))
+
+
+def _unanswered(link: Link, own: Trial, by_card: Trial | None) -> Fault:
+    uplink = link.uplink
+    bridge = uplink.entrance.bridge
+    request = f"{own.probe.title} for {link.neighbor}"
+    if not own.requests:
+        problem = f"the bridge {bridge} does not pass frames on to the physical network {uplink.network}"
+        evidence = f"{request} from {link.port} leaves by none of its devices"
+        return Fault(
+            problem, evidence, advice=f"check the ports, VLAN settings and flows of {bridge}", is_in_switch=True
+        )
+    if by_card and by_card.reply:
+        mac = format_mac(own.probe.source.mac)
+        problem = f"the physical network {uplink.network} does not accept the MAC address {mac} of {link.port}"
+        evidence = f"{request} on {uplink.title} is answered from the card's own MAC address, but not from that one"
+        return Fault(
+            problem, evidence, advice="allow further MAC addresses on the hypervisor's or the physical switch's port"
+        )
+    vlan = next((card.entrance.vlan for card in uplink.cards), 0)
+    carried = f"VLAN {vlan}" if vlan else "untagged frames"
+    advice = f"check that {link.neighbor} is up, and that the physical network carries {carried} to it"
+    return Fault(f"{link.title} does not answer", f"{request} on {uplink.title} got no reply", advice=advice)

@@ -1,0 +1,315 @@
+"""Narrows down where an unanswered probe is lost: from the places at which it was seen, and by further probes of single
+hops.
+"""
+
+from __future__ import annotations
+
+from pyovn.catalogue.fix import command
+from pyovn.core.value import replace
+from pyovn.diagnostics.model.database.ports import LogicalPort
+from pyovn.diagnostics.model.network.addresses import PortAddress
+from pyovn.diagnostics.model.network.words import called
+from pyovn.diagnostics.tools.probe.fault import Fault
+from pyovn.diagnostics.tools.probe.host import Tunnel, Uplink, VmPort
+from pyovn.diagnostics.tools.probe.link import Link, probe_link, second_owner
+from pyovn.diagnostics.tools.probe.local_path import LocalPath, outer_peer
+from pyovn.diagnostics.tools.probe.outcome import LOCATED, UNLOCATED, Outcome, located
+from pyovn.diagnostics.tools.probe.packets import NeighborQuery, Ping, Probe
+from pyovn.diagnostics.tools.probe.session import HOP_MARK, SHORT_WAITS_S, Session, Sighting, Trial, from_vm
+from pyovn.diagnostics.tools.probe.tunnel import TunnelResult, dropped_on_arrival, probe_tunnels
+
+GUEST_CAUSES = "the guest's own firewall, a guest that is down, or a missing address or route in it"
+
+
+class Locator:
+    """`vm` is the sender's port, or None on the other hosts.
+
+    `should_pass` says whether the databases let the traffic pass.
+    """
+
+    def __init__(self, session: Session, path: LocalPath, vm: VmPort | None, *, should_pass: bool) -> None:
+        self._session = session
+        self._host = session.host
+        self._path = path
+        self._vm = vm
+        self._should_pass = should_pass
+
+    def _found(self, fault: Fault, *, may_wait: bool = False) -> Outcome:
+        self._session.steps.append(fault.evidence)
+        return located(fault, self._path.later_hosts() if may_wait and not fault.fix else ())
+
+    def _unlocated(self, sentence: str) -> Outcome:
+        return Outcome(UNLOCATED, sentence, wait_on=self._path.later_hosts())
+
+    # A small probe
+
+    def lost(self, trial: Trial) -> Outcome:
+        """The place at which a small probe or its reply is lost."""
+        path = self._path
+        if trial.replies:
+            return self._lost_reply(trial)
+        departure = path.departure(trial.requests)
+        if departure is None:
+            return self._not_passed_on(trial)
+        if receiver := path.receiver_at(departure):
+            return self._silent_guest(receiver)
+        if tunnel := path.tunnel_at(departure):
+            return self._beyond_tunnel(tunnel)
+        return self._beyond_uplink(departure)
+
+    def unresolved(self, trial: Trial) -> Outcome:
+        """The reason why the sender's ARP request or neighbor solicitation is not answered."""
+        link = self._path.own_link()
+        if link and (fault := probe_link(self._session, link).fault):
+            return self._found(fault)
+        departure = self._path.departure(trial.requests)
+        tunnel = self._path.tunnel_at(departure) if departure else self._path.next_tunnel()
+        if tunnel and (fault := self._through(tunnel).fault):
+            return self._found(fault, may_wait=True)
+        if departure is None and not link:
+            return self._dropped_here(trial.probe.title)
+        return Outcome(LOCATED, f"{trial.probe.title} for the next hop {trial.probe.target} gets no reply")
+
+    def _dropped_here(self, subject: str) -> Outcome:
+        name = self._host.name
+        if not self._should_pass:
+            return Outcome()
+        if not self._path.is_watched:
+            return self._unlocated(f"the probe gets no reply, and {name} has devices on which it cannot be captured")
+        advice = f"run `pyovn doctor` on {name}, which checks ovn-controller, the flows and the ports"
+        sentence = f"the switch of {name} drops {subject}, although the logical flows let it pass"
+        return Outcome(LOCATED, sentence, advice=advice, is_in_switch=True)
+
+    def _not_passed_on(self, trial: Trial) -> Outcome:
+        path = self._path
+        if (arrival := path.arrival(trial.requests)) and (fault := self._arrival_fault(arrival)):
+            return self._found(fault)
+        tunnel = path.next_tunnel()
+        if tunnel and (fault := self._tunnel_fault(self._through(tunnel), tunnel, has_left=False)):
+            return self._found(fault, may_wait=True)
+        for link in path.links():
+            if fault := probe_link(self._session, link).fault:
+                return self._found(fault)
+        if hop := path.unlearned_next_hop():
+            self._session.steps.append(
+                f"the router holds the probe back, because it has no MAC binding for {hop.address}"
+            )
+            advice = command(
+                "pyovn", "doctor", "--probe", host=hop.host, advice="it tests the next hops on physical networks"
+            )
+            return Outcome(
+                LOCATED,
+                f"the next hop {hop.address} of {called(hop.router_port)} does not answer the router",
+                advice=advice,
+            )
+        return self._dropped_here("the probe")
+
+    def _arrival_fault(self, arrival: Sighting) -> Fault | None:
+        """The reason why this host does not accept a packet that has arrived on one of its cards."""
+        if tunnel := self._path.tunnel_at(arrival):
+            return self._host.receiving_fault(tunnel, outer_peer(arrival))
+        uplink = self._path.uplink_at(arrival)
+        if not uplink:
+            return None
+        for card in uplink.cards:
+            if card.name == arrival.device and card.entrance.vlan != arrival.packet.vlan:
+                problem = f"the physical network delivers the packets to {self._host.name} in another VLAN"
+                evidence = f"they arrive {self._path.where_from(arrival)}, and should have {_tag(card.entrance.vlan)}"
+                return Fault(
+                    problem, evidence, advice=f"correct the VLAN settings of the physical switch's port for {card.name}"
+                )
+        return None
+
+    def _lost_reply(self, trial: Trial) -> Outcome:
+        """The outcome if this host has seen the reply, and has not passed it on."""
+        arrival = self._path.arrival(trial.replies)
+        if arrival and (fault := self._arrival_fault(arrival)):
+            return self._found(fault)
+        if arrival and (tunnel := self._path.tunnel_at(arrival)) and self._through(tunnel).fault:
+            return self._found(dropped_on_arrival(self._host, tunnel))
+        if any(each.outer and each.is_outgoing for each in trial.replies):
+            return self._unlocated("the probe is answered, but its reply is lost after it has left this host")
+        tunnel = self._path.next_tunnel(for_reply=True)
+        if tunnel and (fault := self._host.sending_fault(tunnel, has_left=False)):
+            return self._found(fault)
+        return self._dropped_here("the reply to the probe")
+
+    def _silent_guest(self, receiver: LogicalPort) -> Outcome:
+        name = called(receiver)
+        if self._ignores_neighbors(receiver):
+            sentence = (
+                f"{name} does not answer for its address {self._path.plan.probe.target}: the guest is down, or has "
+                "another address"
+            )
+            return Outcome(LOCATED, sentence, advice=f"check the network settings inside {name}")
+        sentence = f"the probe is delivered to {name}, which does not answer; the cause is {GUEST_CAUSES}"
+        return Outcome(UNLOCATED, sentence, advice=f"capture inside {name}, and check its firewall and routes")
+
+    def _ignores_neighbors(self, receiver: LogicalPort) -> bool:
+        """Whether a guest on the sender's own switch and host leaves an ARP request unanswered.
+
+        OVN would answer that in its place.
+        """
+        plan = self._path.plan
+        vm = self._path.receivers[receiver]
+        is_neighbor = receiver.datapath == plan.sender.datapath and str(plan.next_hop) == str(plan.probe.target)
+        if self._vm is None or vm.device is None or not is_neighbor:
+            return False
+        entrance = vm.entrance._replace(in_port="controller", actions=f"output:{vm.entrance.in_port}")
+        trial = Trial(NeighborQuery(plan.probe.source, plan.probe.target), entrance, [vm.device.name])
+        self._session.run([trial], [vm.device], SHORT_WAITS_S)
+        self._session.steps.append(
+            f"{trial.probe.title} straight to that device got {'its' if trial.reply else 'no'} reply"
+        )
+        return trial.reply is None
+
+    def _through(self, tunnel: Tunnel, size: int = 0) -> TunnelResult:
+        """Test a tunnel alone. That needs the sender's port."""
+        if self._vm is None:
+            return TunnelResult()
+        pings = self._host.router_pings(self._vm.name, [tunnel])
+        pings.sort(key=lambda ping: ping.source != self._path.plan.probe.source)
+        result = probe_tunnels(self._session, pings[:1], [tunnel], size)[tunnel]
+        if result.works:
+            ping = f"a ping of {size} bytes" if size else "a ping"
+            self._session.steps.append(
+                f"the tunnel alone works: the router on {tunnel.host} answered {ping} through it"
+            )
+        return result
+
+    def _tunnel_fault(self, result: TunnelResult, tunnel: Tunnel, *, has_left: bool) -> Fault | None:
+        """The fault that the test of a tunnel has found. If it could not be tested, the one that this host shows."""
+        if result.works or result.fault:
+            return result.fault
+        return self._host.sending_fault(tunnel, has_left=has_left)
+
+    def _beyond_tunnel(self, tunnel: Tunnel) -> Outcome:
+        result = self._through(tunnel)
+        if fault := self._tunnel_fault(result, tunnel, has_left=True):
+            return self._found(fault, may_wait=True)
+        causes = [f"the switch of {tunnel.host}", self._causes_at_end()]
+        if result.works:
+            return self._unlocated(
+                f"the probe gets no reply, although the tunnel to {tunnel.host} works; the cause is {', '.join(causes)}"
+            )
+        return self._unlocated(
+            f"the probe gets no reply; the cause is the tunnel to {tunnel.host}, {', '.join(causes)}"
+        )
+
+    def _causes_at_end(self) -> str:
+        there = self._path.plan.question.there
+        if there and there.departed and there.departed.kind == "localnet":
+            return "the physical network behind it, or the target itself"
+        return GUEST_CAUSES
+
+    def _beyond_uplink(self, departure: Sighting) -> Outcome:
+        where = self._path.where_to(departure)
+        links = list({link.neighbor: link for link in self._path.links()}.values())
+        works = bool(links)
+        for link in links:
+            result = probe_link(self._session, link)
+            if fault := result.fault or self._fault_behind(link):
+                return self._found(fault)
+            if result.works:
+                self._session.steps.append(f"{link.neighbor} answers for its MAC address on {link.uplink.title}")
+            works = works and result.works
+        if not works:
+            return self._unlocated(
+                f"the probe is {where}, and gets no reply; the cause is the physical network, or the target itself"
+            )
+        if links[0].neighbor.ip == departure.packet.destination:
+            sentence = f"{links[0].neighbor} is on the physical network, but does not answer the probe"
+            return self._unlocated(
+                f"{sentence}; the cause is its own firewall, its route back, or a filter in the network"
+            )
+        sentence = f"the probe gets to the next hop {links[0].neighbor}, and no reply returns"
+        outcome = self._unlocated(
+            f"{sentence}; the cause is a route, NAT rule or firewall there or further on, or the target itself"
+        )
+        return outcome._replace(advice=f"capture on {links[0].neighbor}, and check its routes and filters")
+
+    def _fault_behind(self, link: Link) -> Fault | None:
+        """A fault that loses packets although the neighbor answers."""
+        is_forwarded = link.neighbor.ip != self._path.plan.probe.target.ip
+        fault = self._host.forwarding_fault(str(link.neighbor)) if is_forwarded else None
+        return fault or second_owner(self._session, link)
+
+    # A large probe
+
+    def too_large(self, trial: Trial) -> Outcome | None:
+        """The hop that loses a large probe, although small ones are answered. None if no single hop does."""
+        path = self._path
+        size = trial.probe.size
+        for port, vm in path.receivers.items():
+            if fault := narrow_device(called(port), vm, size):
+                return self._found(fault)
+        departure = path.departure(trial.requests)
+        tunnel = path.tunnel_at(departure) if departure else path.next_tunnel()
+        if tunnel and (fault := self._narrow_tunnel(tunnel, trial)):
+            return self._found(fault)
+        for link in path.links():
+            if fault := _narrow_card(link.uplink, size) or self._narrow_link(link, trial.probe):
+                return self._found(fault)
+        return None
+
+    def _narrow_tunnel(self, tunnel: Tunnel, trial: Trial) -> Fault | None:
+        size = trial.probe.size
+        if tunnel.devices and not any(each.outer for each in trial.requests):
+            return self._host.narrow_tunnel(
+                tunnel, size, f"{trial.probe.title} does not leave by {'/'.join(tunnel.devices)}"
+            )
+        return self.narrow_tunnel(tunnel, size)
+
+    def narrow_tunnel(self, tunnel: Tunnel, size: int) -> Fault | None:
+        """The fault if a tunnel loses large packets in either direction, and carries small ones."""
+        fault = self._through(tunnel, size).fault
+        return fault if fault and self._through(tunnel).works else None
+
+    def _narrow_link(self, link: Link, lost: Probe) -> Fault | None:
+        size = lost.size
+        neighbor = replace(link.neighbor, mac=lost.target.mac)
+        if self._vm is None or self.answers_ping(neighbor, size) or not self.answers_ping(neighbor, 0):
+            return None
+        problem = (
+            f"the physical network {link.uplink.network} loses packets of {size} bytes between {link.uplink.title} "
+            f"and {neighbor}"
+        )
+        evidence = f"{neighbor} answers a small ping, and not one of that size"
+        return Fault(
+            problem, evidence, advice=f"give every device on that way the MTU {size}, or give the VMs a smaller one"
+        )
+
+    def answers_ping(self, target: PortAddress, size: int) -> bool:
+        """Whether the target or a hop of the path answers a ping from the sender."""
+        vm = self._vm
+        assert vm is not None and vm.device is not None
+        trial = from_vm(vm, Ping(self._path.plan.probe.source, target, HOP_MARK, self._session.free_port(vm), size))
+        self._session.run([trial], [vm.device], SHORT_WAITS_S)
+        return trial.is_answered
+
+
+def narrow_device(name: str, vm: VmPort, size: int) -> Fault | None:
+    """The fault if the host's device of a port is narrower than the packets that its guest exchanges."""
+    if vm.device is None or not 0 < vm.device_mtu < size:
+        return None
+    device = vm.device.name
+    problem = f"packets of {size} bytes do not fit through the device of {name}"
+    evidence = f"{device} has the MTU {vm.device_mtu}"
+    if vm.mtu < size:
+        return Fault(
+            problem, evidence, advice=f"give {name} and its device the MTU {size}, or give the other VMs a smaller one"
+        )
+    return Fault(problem, evidence, command("ip", "link", "set", device, "mtu", vm.mtu))
+
+
+def _narrow_card(uplink: Uplink, size: int) -> Fault | None:
+    for card in uplink.cards:
+        if 0 < card.mtu < size:
+            problem = f"packets of {size} bytes do not fit through the uplink of {uplink.entrance.bridge}"
+            fix = command("ip", "link", "set", card.name, "mtu", size, advice=f"or set the MTU {card.mtu} in the VMs")
+            return Fault(problem, f"{card.name} has the MTU {card.mtu}", fix)
+    return None
+
+
+def _tag(vlan: int) -> str:
+    return f"VLAN {vlan}" if vlan else "no tag"

@@ -1,0 +1,88 @@
+"""The result of the probes of `pyovn why`, and its effect on the answer that the databases give."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from pyovn.catalogue.evidence import Evidence, Fate
+from pyovn.core.value import replace
+from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
+from pyovn.diagnostics.engine.explain.result import OTHER_ZONE, Answer
+from pyovn.diagnostics.engine.explain.verdict import NO, UNCONFIRMED, YES, judged
+from pyovn.diagnostics.tools.probe.fault import Fault
+
+ANSWERED = Fate.ARRIVES
+LOCATED = Fate.LOST
+UNLOCATED = Fate.PERHAPS_LOST
+
+
+class Outcome(NamedTuple):
+    fate: Fate | None = None
+    """`ANSWERED`, `LOCATED` or `UNLOCATED`; None if the probes add nothing to the prediction."""
+    sentence: str = ""
+    """The first line of the answer. If the probe is `ANSWERED`, only an addition to it."""
+    fix: str = ""
+    advice: str = ""
+    wait_on: Sequence[str] = ()
+    """The hosts on which the same command can show more."""
+    is_in_switch: bool = False
+    """Whether this host's switch loses the probe. The checks of the host may already have found the reason."""
+
+
+def located(fault: Fault, wait_on: Sequence[str] = ()) -> Outcome:
+    return Outcome(LOCATED, fault.problem, fault.fix, fault.advice, wait_on, fault.is_in_switch)
+
+
+def with_outcome(predicted: Answer, outcome: Outcome, result: ProbeResult) -> Answer:
+    """The answer after a probe. A real packet outranks the prediction, but one packet does not overturn a *no*."""
+    answer = replace(predicted, probe=result, unchecked="")
+    if outcome.fate is None:
+        return answer
+    if outcome.fate is ANSWERED and predicted.verdict is NO:
+        disagreement = Evidence(
+            "the probe is answered, although the databases say that the traffic fails", fate=UNLOCATED
+        )
+        return _overturned(answer, disagreement)
+    if outcome.fate is ANSWERED:
+        return _confirmed(answer, outcome.sentence)
+    fixes: tuple[str, ...] = (outcome.fix,) if outcome.fix else ()
+    advice = [outcome.advice] if outcome.advice else []
+    if outcome.is_in_switch and predicted.verdict is UNCONFIRMED and predicted.remedy:
+        fixes = predicted.remedy
+        advice = []
+    answer = _overturned(answer, Evidence(outcome.sentence, remedy=fixes, fate=outcome.fate))
+    if result.wait_on:
+        advice.append(
+            f"to follow the probe, start `{result.command}` on {' and on '.join(result.wait_on)}, and "
+            "then send it again"
+        )
+    if not advice and not fixes:
+        advice.append("run `pyovn doctor --probe` on the hosts of the path")
+    return replace(answer, advice=tuple(advice))
+
+
+def _overturned(answer: Answer, evidence: Evidence) -> Answer:
+    notes = answer.notes
+    if not answer.reached:
+        notes = (f"according to the databases: {answer.sentence}", *notes)
+    return judged(replace(answer, verdict=YES, notes=notes, passes="", depends=()), [evidence])
+
+
+def _confirmed(answer: Answer, addition: str) -> Answer:
+    sentence = answer.sentence.replace(OTHER_ZONE, "")
+    if not answer.reached:
+        sentence = f"{answer.source} reaches {answer.destination}"
+    if answer.verdict is YES:
+        return replace(answer, sentence=sentence + addition)
+    return replace(
+        answer,
+        verdict=YES,
+        sentence=sentence + addition,
+        row=None,
+        remedy=(),
+        advice=(),
+        owner=(),
+        missing=(),
+        effect="",
+    )
