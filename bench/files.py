@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 
 sys.path.append(str(Path(__file__).parents[1]))
 
-from pyovn.cli.copies import scratch
+from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.protocol.wire import transact_json

@@ -5,31 +5,29 @@ Commands that need ovn-northd's internal state can then also work where upstream
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from itertools import count
+from collections.abc import Callable, Sequence
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
+from pyovn import forward
 from pyovn.cli.client import CommandError, ServerError
 from pyovn.cli.selections import select
+from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.model.database.versions import origin_of, recorded, root_of
 from pyovn.northd.northd import Northd
 from pyovn.northd.pipeline import Stage
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import Copy
-from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.data.plain import plain
 from pyovn.ovsdb.engine.database import Database
-from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.foreign import RECORD, Misfit, Origin, fill_unchecked, record_in, rows_in_json
+from pyovn.ovsdb.foreign import rows_in_json
 from pyovn.ovsdb.protocol.wire import transact_json
-from pyovn.ovsdb.row import schema_of, tables_of
+from pyovn.ovsdb.row import tables_of
 from pyovn.schemas import nb, sb
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Client
     from pyovn.cli.selections import Selection
-    from pyovn.ovsdb.store import Store
 
 NUMBERED = (
     Stage.LR_IN_IP_ROUTING_PRE,
@@ -89,12 +87,6 @@ def without_flows(client: Client, module: ModuleType) -> list[Change]:
     return selected(client, module, [each for each in whole_tables(client, module) if each[0] != "Logical_Flow"])
 
 
-def rows_without_flows(store: Local) -> list[Change]:
-    """All rows of a file except logical flows, as insertions. No flow is decoded for this."""
-    tables = [data for data in store.database.tables.values() if data.table is not sb.LogicalFlow]
-    return [Change(data.table, uuid, None, row) for data in tables for uuid, row in data.rows.items()]
-
-
 def as_insertions(module: ModuleType, tables: dict[str, list[Any]], schema_version: str = "") -> list[Change]:
     """Convert the result of `selections.select` to insertions of rows in this release's schema. For a newer release,
     they include the record of the contents that do not fit.
@@ -104,51 +96,6 @@ def as_insertions(module: ModuleType, tables: dict[str, list[Any]], schema_versi
         return [*origin, *rows_in_json(tables_of(module), tables)]
     updates = {table: {row["_uuid"][1]: {"initial": row} for row in rows} for table, rows in tables.items()}
     return Copy(module.SCHEMA, tables_of(module), {}).replace_all(updates, form="update2")
-
-
-def _empty(module: ModuleType) -> Database:
-    return Database(
-        schema_of(module),
-        {**tables_of(module), **RECORD},
-        map("{:08x}-0000-4000-8000-c0b1e5000000".format, count(1)).__next__,
-    )
-
-
-def scratch(module: ModuleType, rows: Iterable[Change] = ()) -> Local:
-    """A database in memory with these rows. Rows of another release need not meet the constraints of this one."""
-    database = _empty(module)
-    rows = list(rows)
-    try:
-        database.apply((database.tables[row.table.__table__], row.uuid, row.new) for row in rows)
-    except OvsdbError:
-        return unchecked(module, rows)
-    return Local(database)
-
-
-def unchecked(module: ModuleType, rows: Iterable[Change]) -> Local:
-    """Like `scratch`, for a database that is only read. No constraint is checked."""
-    database = _empty(module)
-    fill_unchecked(database, rows)
-    return Local(database)
-
-
-def rows_of(module: ModuleType, store: Store) -> list[Change]:
-    """All rows of a store, as insertions."""
-    rows = [
-        Change(table, row.uuid, None, row) for table in tables_of(module).values() for row in store.rows(table).values()
-    ]
-    rows += [Change(Misfit, row.uuid, None, row) for row in record_in(store, Misfit)]
-    return rows + [change for origin in record_in(store, Origin) for change in recorded(module.SCHEMA, origin)]
-
-
-def copy_of(module: ModuleType, store: Store) -> Local:
-    """An in-memory database with all rows of a store. The rows are copied without constraint checks and without change
-    notifications.
-    """
-    copy = Local(_empty(module))
-    for name, table in tables_of(module).items():
-        copy.database.tables[name].add(dict(store.rows(table).items()))
-    return copy
 
 
 def compiler_beside(northbound: Client, southbound: Client) -> Northd:
@@ -167,3 +114,7 @@ def compiler_beside(northbound: Client, southbound: Client) -> Northd:
     compiler.tick(0.0)
     compiler.compile()
     return compiler
+
+
+_SCRATCH = "pyovn.diagnostics.model.database.scratch"
+forward(__name__, **{name: f"{_SCRATCH}:{name}" for name in ("copy_of", "rows_of", "rows_without_flows", "unchecked")})

@@ -9,8 +9,8 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from pyovn.cli.copies import compiler_beside, selected
-from pyovn.cli.row_changes import row_title, row_values
 from pyovn.core.printable import printable
+from pyovn.diagnostics.model.database.row_changes import row_title, row_values
 from pyovn.northd.flow_rows import HOLDERS, FlowRows
 from pyovn.schemas import sb
 

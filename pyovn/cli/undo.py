@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError, Target
 from pyovn.cli.options import TLS, Option, Options
-from pyovn.cli.row_changes import change_lines, change_title, row_title
 from pyovn.core.printable import printable
+from pyovn.diagnostics.model.database.row_changes import change_lines, change_title, row_title
 from pyovn.northd.corrections import STATUS_COLUMNS
 from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.engine.database import Committed, Database

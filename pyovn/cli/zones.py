@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from pyovn.cli.copies import scratch, unchecked
 from pyovn.cli.zone_causes import with_disagreements
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.result import Verdict
 from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.database.scratch import scratch, unchecked
 from pyovn.diagnostics.model.endpoints.groups import single_end
 from pyovn.diagnostics.model.endpoints.lookup import ADDRESS, INTERNET, NEIGHBOR
 from pyovn.diagnostics.model.network.addresses import parse_address

@@ -117,6 +117,10 @@ MOVED = {
         for (top, folder), names in _INTO_FOLDERS.items()
         for name in names.split()
     },
+    "pyovn.cli.row_changes": "pyovn.diagnostics.model.database.row_changes",
+    "pyovn.cli.why.remedy": "pyovn.diagnostics.tools.repair.trial",
+    "pyovn.cli.why.repair": "pyovn.diagnostics.tools.repair.search",
+    "pyovn.cli.why.side_effects": "pyovn.diagnostics.tools.repair.side_effects",
     "pyovn.logical.alike": "pyovn.logical.match_cache",
     "pyovn.logical.stand_ins": "pyovn.logical.placeholders",
     "pyovn.openflow.action_bits": "pyovn.openflow.actions.bitmap",

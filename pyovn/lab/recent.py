@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import islice
 
-from pyovn.cli.row_changes import change_lines
+from pyovn.diagnostics.model.database.row_changes import change_lines
 from pyovn.lab.daemons.log_file import KEPT_WARNINGS, timestamp
 from pyovn.lab.network import Network
 from pyovn.ovsdb.engine.database import Committed

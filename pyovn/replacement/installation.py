@@ -11,9 +11,9 @@ from pathlib import Path
 from types import ModuleType
 
 from pyovn.catalogue.releases import Release, release_of
-from pyovn.cli.copies import unchecked
 from pyovn.command_io.local_system import LocalSystem
 from pyovn.core.paths import default_nb_db, default_sb_db, ovn_paths, ovs_paths
+from pyovn.diagnostics.model.database.scratch import unchecked
 from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, SERVERS, SOUTHBOUND, Node
 from pyovn.diagnostics.tools.doctor.replaced import DAEMONS, SCHEMA_FILES, SCHEMAS
 from pyovn.diagnostics.tools.doctor.system import CannotCheck

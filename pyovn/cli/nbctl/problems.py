@@ -150,9 +150,9 @@ def examined(
     """The findings for the rows of a northbound database, and for those of the southbound tables `HOSTS`, if there are
     any.
     """
-    from pyovn.cli.copies import scratch
     from pyovn.core.printable import printable
     from pyovn.diagnostics.model.database.fetch import fetch_in
+    from pyovn.diagnostics.model.database.scratch import scratch
     from pyovn.diagnostics.model.database.versions import newer_release_in, note_on
     from pyovn.diagnostics.model.endpoints.problems import with_owners_fixes, with_readable_names
     from pyovn.northd.northd import Northd

@@ -9,17 +9,19 @@ import sys
 from collections.abc import Callable, Collection, Iterator, Sequence
 
 from pyovn.catalogue.evidence import Evidence
+from pyovn.cli.why.apply_fixes import apply_fixes
 from pyovn.cli.why.early_verdict import EarlyVerdict
 from pyovn.cli.why.invocation import QuestionRun
-from pyovn.cli.why.preview import MAX_STEPS
-from pyovn.cli.why.remedy import ONLY_THIS_ZONE
-from pyovn.cli.why.repair import Copy, repaired
-from pyovn.cli.why.replies import about_groups, answer_to, reply_for
+from pyovn.cli.why.replies import about_groups, reply_for
 from pyovn.cli.why.reply import Reply
-from pyovn.cli.why.text import COPYING, MAX_NAMES
 from pyovn.cli.zones import ZoneNetwork
 from pyovn.core.value import replace
-from pyovn.diagnostics.engine.explain.result import Answer
+from pyovn.diagnostics.engine.explain.from_words import answer_to
+from pyovn.diagnostics.engine.explain.result import MAX_NAMES, Answer
+from pyovn.diagnostics.tools.policy.consequences import MAX_STEPS
+from pyovn.diagnostics.tools.repair import COPYING
+from pyovn.diagnostics.tools.repair.search import repaired
+from pyovn.diagnostics.tools.repair.trial import ONLY_THIS_ZONE, Copy
 
 SEARCH_PROBLEMS = "the rows do not show a fix; `pyovn problems` examines and compares all zones"
 
@@ -83,7 +85,7 @@ def answer_across(
 
     max_steps = None if "preview" in options else MAX_STEPS
     max_names = sys.maxsize if "all" in options else MAX_NAMES
-    tested = repaired(first, Copy(copy, ask, "no-hosts" not in options, max_steps, max_names, progress))
+    tested = repaired(first, Copy(copy, ask, apply_fixes, "no-hosts" not in options, max_steps, max_names, progress))
     if not (network.joined and tested.effect):
         return tested
     return replace(

@@ -7,22 +7,22 @@ from itertools import count
 
 from pyovn.catalogue.fix import is_certain, is_testable, notes_of
 from pyovn.cli.client import CommandError, Unreachable
-from pyovn.cli.copies import rows_without_flows, scratch, without_flows
+from pyovn.cli.copies import without_flows
 from pyovn.cli.why.history_log import Log, find_log, usual_log
 from pyovn.cli.why.history_text import History, WithHistory, edit_lines, history_lines, row_of, time_of, transaction_of
 from pyovn.cli.why.history_undo import with_fix, with_untested_fix
 from pyovn.cli.why.invocation import SOUTHBOUND, QuestionRun, is_file
 from pyovn.cli.why.readable import readable_answer
-from pyovn.cli.why.remedy import patch_behind
-from pyovn.cli.why.replies import SERVICES, answer_to, exit_status, pair_answer
-from pyovn.cli.why.side_effects import ALSO_RESTORES
+from pyovn.cli.why.replies import exit_status
 from pyovn.cli.why.text import answer_lines, as_json, as_text, fields_of
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.answer import is_one_kind, traffic_of
+from pyovn.diagnostics.engine.explain.from_words import SERVICES, answer_to, pair_answer
 from pyovn.diagnostics.engine.explain.result import Answer, Leads, Verdict
 from pyovn.diagnostics.model.database.fetch import Fetch, with_sessions
 from pyovn.diagnostics.model.database.forks import ADD_SOUTHBOUND
+from pyovn.diagnostics.model.database.scratch import rows_without_flows, scratch
 from pyovn.diagnostics.model.database.sessions import Sessions
 from pyovn.diagnostics.model.endpoints.groups import is_name, single_end
 from pyovn.diagnostics.model.endpoints.lookup import INTERNET, unknown_name
@@ -37,6 +37,8 @@ from pyovn.diagnostics.tools.history.suspects import Suspects
 from pyovn.diagnostics.tools.history.timeline import former_names, state_in
 from pyovn.diagnostics.tools.history.trial import Grade, Outcome, Trial, outcome_of, unless_same_path
 from pyovn.diagnostics.tools.policy.preview import Preview
+from pyovn.diagnostics.tools.repair.side_effects import ALSO_RESTORES
+from pyovn.diagnostics.tools.repair.trial import patch_behind
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import nb, sb, vswitch

@@ -7,10 +7,10 @@ from datetime import UTC, datetime
 
 from pyovn.catalogue.evidence import Row
 from pyovn.catalogue.fix import guesses_of
-from pyovn.cli.row_changes import change_lines, row_title
 from pyovn.core.listing import counted
 from pyovn.core.value import Value
 from pyovn.diagnostics.model.database.fetch import elements
+from pyovn.diagnostics.model.database.row_changes import change_lines, row_title
 from pyovn.diagnostics.tools.history.edits import Edit, reverted
 from pyovn.diagnostics.tools.history.rows import Key, Rows, name_of, parents, references
 from pyovn.diagnostics.tools.history.search import Difference

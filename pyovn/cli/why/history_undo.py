@@ -11,11 +11,9 @@ from pyovn.cli.ctl.grammar import TLS
 from pyovn.cli.why.history_log import Log, default_file
 from pyovn.cli.why.history_text import History
 from pyovn.cli.why.invocation import NORTHBOUND, QuestionRun, is_file
-from pyovn.cli.why.preview import MAX_STEPS
-from pyovn.cli.why.side_effects import side_effects
-from pyovn.cli.why.text import MAX_NAMES
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
+from pyovn.diagnostics.engine.explain.result import MAX_NAMES
 from pyovn.diagnostics.model.clouds.cloud import Cloud
 from pyovn.diagnostics.model.clouds.known import describe, owner_of
 from pyovn.diagnostics.model.network.words import command
@@ -24,7 +22,8 @@ from pyovn.diagnostics.tools.history.rows import Rows, name_of, parents, referen
 from pyovn.diagnostics.tools.history.search import Cause, Search
 from pyovn.diagnostics.tools.history.timeline import changes_between, state_in
 from pyovn.diagnostics.tools.history.trial import Grade, Outcome, Trial
-from pyovn.diagnostics.tools.policy.consequences import consequences
+from pyovn.diagnostics.tools.policy.consequences import MAX_STEPS, consequences
+from pyovn.diagnostics.tools.repair.side_effects import side_effects
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table
 from pyovn.ovsdb.storage.undo import PastCommit

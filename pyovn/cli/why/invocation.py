@@ -240,8 +240,9 @@ class QuestionRun:
     def zones(self) -> Zones:
         """The zones in the files, directories, archives and servers of the command line."""
         reach_packages()
-        from pyovn.cli.copies import selected, unchecked, whole_tables
+        from pyovn.cli.copies import selected, whole_tables
         from pyovn.cli.zones import Zones
+        from pyovn.diagnostics.model.database.scratch import unchecked
         from pyovn.diagnostics.model.zones.source import LoadedSource
         from pyovn.schemas import nb, sb
 
@@ -363,7 +364,7 @@ class QuestionRun:
     def copy(self) -> Preview:
         """In-memory copies of both databases, whose flows this process compiles. They are made on first use."""
         reach_packages()
-        from pyovn.cli.copies import scratch
+        from pyovn.diagnostics.model.database.scratch import scratch
         from pyovn.diagnostics.tools.policy.preview import Preview
         from pyovn.schemas import nb, sb
 
@@ -376,7 +377,8 @@ class QuestionRun:
 
     def _rows(self, schema: ModuleType) -> list[Change]:
         """All rows of a database except logical flows."""
-        from pyovn.cli.copies import rows_without_flows, without_flows
+        from pyovn.cli.copies import without_flows
+        from pyovn.diagnostics.model.database.scratch import rows_without_flows
 
         if is_file(self.remote(schema.SCHEMA)):
             return rows_without_flows(self.file(schema.SCHEMA))

@@ -11,20 +11,21 @@ from typing import Any, NamedTuple, TypeAlias
 
 import pyovn
 from pyovn.cli.client import CommandError, ServerError
-from pyovn.cli.copies import as_insertions, copy_of, scratch
-from pyovn.cli.row_changes import change_lines
+from pyovn.cli.copies import as_insertions
 from pyovn.cli.why.readable import readable_result, readable_sentences
 from pyovn.cli.why.text import HEADING, MAX_LINES, as_json, as_text, fields_of, limit_lines, result_lines, traffic_lines
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.engine.explain.listing import TrafficLine
+from pyovn.diagnostics.model.database.row_changes import change_lines
+from pyovn.diagnostics.model.database.scratch import copy_of, scratch
 from pyovn.diagnostics.model.database.versions import note_on
 from pyovn.diagnostics.model.network.errors import Unclear
 from pyovn.diagnostics.model.network.outside_model import Outside
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.model.outside.file import parse_outside
-from pyovn.diagnostics.tools.policy.consequences import UNCHANGED, Consequences, FlowChange, consequences
+from pyovn.diagnostics.tools.policy.consequences import MAX_STEPS, UNCHANGED, Consequences, FlowChange, consequences
 from pyovn.diagnostics.tools.policy.dependencies import Dependency
 from pyovn.diagnostics.tools.policy.difference import TrafficChange
 from pyovn.diagnostics.tools.policy.expectations import CheckResult, Expectation, parse_expectations
@@ -37,8 +38,6 @@ from pyovn.schemas import nb, sb
 
 Networks: TypeAlias = tuple[ReadNetwork, ReadNetwork]
 """The networks before and after a change."""
-MAX_STEPS = 300_000
-"""The limit on analysis steps, after which no more pairs of ports are examined. --preview=all has no limit."""
 MAX_WIDTH = 150
 MORE = "--preview=all"
 SIGNS = {"lost": "-", "gained": "+"}

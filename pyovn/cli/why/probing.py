@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.why.invocation import NORTHBOUND, SOUTHBOUND, QuestionRun, is_file
-from pyovn.cli.why.replies import SERVICES, about_pair
+from pyovn.cli.why.replies import about_pair
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.answer import is_one_kind, traffic_of
+from pyovn.diagnostics.engine.explain.from_words import SERVICES
 from pyovn.diagnostics.engine.explain.question import PacketKind, Question, kind_of
 from pyovn.diagnostics.engine.explain.size import with_size
 from pyovn.diagnostics.model.database.fetch import typed

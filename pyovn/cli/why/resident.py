@@ -51,7 +51,7 @@ def with_tested_fix(compiler: Northd, remotes: Sequence[str], request: str) -> s
     """Like `reply`, with the test of the fix. It runs in a disposable fork of `ovn-northd`, which has to compile only
     the fix.
     """
-    from pyovn.cli.copies import copy_of
+    from pyovn.diagnostics.model.database.scratch import copy_of
     from pyovn.diagnostics.tools.policy.preview import Preview
 
     # The fork ends soon, and a collection would make it copy the memory of the whole daemon.

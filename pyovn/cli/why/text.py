@@ -12,19 +12,16 @@ from pyovn.catalogue.fix import Fix, northbound_changes
 from pyovn.cli.why.scope import Section, scope_section, table_scope_section
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
-from pyovn.diagnostics.engine.explain.result import OTHER_ZONE, Answer, Hop, Verdict
+from pyovn.diagnostics.engine.explain.result import MAX_NAMES, OTHER_ZONE, Answer, Hop, Verdict
 
 if TYPE_CHECKING:
     from pyovn.diagnostics.engine.explain.listing import TrafficLine, TrafficTable
     from pyovn.diagnostics.tools.policy.expectations import CheckResult
 
-MAX_NAMES = 4
 MAX_LINES = 12
 WIDEST_COLUMN = 48
 HEADING = "LINE  RESULT   EXPECTATION"
 NOT_TRIED = "not tested; it may need further commands, and allow other traffic"
-TESTING = "testing the fix"
-COPYING = f"{TESTING}: compiling a copy of the network"
 _INTERNAL_FIELDS = ("awaits_twin", "leads", "is_for_one_family", "leaves_zone", "target_kind", "fork_doubt")
 _PASSES = {True: "it passes", False: "it passes only sometimes", None: "it passes at least sometimes"}
 """The words for each value of `Answer.always`."""

@@ -7,7 +7,7 @@ from types import ModuleType
 from zlib import crc32
 
 from pyovn.catalogue.releases import upgrade_in_copy
-from pyovn.cli.copies import scratch
+from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.model.network.outside_model import Outside
 from pyovn.diagnostics.model.outside.defaults import whole_outside
 from pyovn.lab.cloud_copy.network import CENTRAL_ADDRESS, CloudCopy

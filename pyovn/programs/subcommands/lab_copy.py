@@ -6,13 +6,13 @@ import os
 import sys
 
 from pyovn.cli.client import CommandError
-from pyovn.cli.copies import rows_without_flows
 from pyovn.cli.options import Options
 from pyovn.cli.why.invocation import QuestionRun
 from pyovn.command_io.ctl import connect
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.diagnostics.model.database.forks import fork_of
+from pyovn.diagnostics.model.database.scratch import rows_without_flows
 from pyovn.diagnostics.model.database.versions import newer_release_in
 from pyovn.lab.cloud_copy.importing import copy_cloud
 from pyovn.lab.cloud_copy.network import CloudCopy

@@ -10,16 +10,15 @@ from contextlib import ExitStack, closing
 from functools import partial
 from types import ModuleType
 
-from pyovn.catalogue.fix import is_testable
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable, advice_for
-from pyovn.cli.copies import ReadOnlyClient, copy_of, rows_of, scratch, without_flows
+from pyovn.cli.copies import ReadOnlyClient, without_flows
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.graph import all_zones, examined
 from pyovn.cli.options import COMMON, TLS, Option, Options, parse_options
 from pyovn.cli.tls_variable import tls_words
 from pyovn.cli.why.across_zones import answer_across
+from pyovn.cli.why.apply_fixes import apply_fixes
 from pyovn.cli.why.readable import readable_answer
-from pyovn.cli.why.remedy import with_tested_fix
 from pyovn.cli.why.servers import fetch_through
 from pyovn.cli.why.text import answer_sections
 from pyovn.cli.zones import ZoneNetwork
@@ -37,7 +36,10 @@ from pyovn.daemons.real.program import shown
 from pyovn.diagnostics.engine.explain.answer import answer
 from pyovn.diagnostics.engine.explain.result import Answer
 from pyovn.diagnostics.model.database.fetch import Fetch, fetch_in
+from pyovn.diagnostics.model.database.scratch import copy_of, rows_of, scratch
+from pyovn.diagnostics.model.database.sessions import Sessions
 from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.network.liveness import sessions
 from pyovn.diagnostics.model.network.provenance import Copy, Provenance
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.model.zones.join import unmarked
@@ -45,6 +47,7 @@ from pyovn.diagnostics.tools.map.metrics import metrics
 from pyovn.diagnostics.tools.map.site import Site, Then
 from pyovn.diagnostics.tools.map.view import View, refusal
 from pyovn.diagnostics.tools.policy.preview import Preview
+from pyovn.diagnostics.tools.repair.search import repaired_in
 from pyovn.northd.problems.finder import SB_TABLES
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import Interest
@@ -160,15 +163,17 @@ class Questions:
                 fetches.append(fetch_through(client, module.SCHEMA, time_of_day) if client else fetch_in(store))
             northbound, southbound = fetches if has_hosts else self._compiled(rows).fetches
             result = answer(northbound, southbound, *words, on_hosts=has_hosts, provenance=self._provenance)
-            if not is_testable(result.remedy) or not tests_fix:
+            if not result.needs_copy or not tests_fix:
                 return readable_answer(ReadNetwork(northbound, southbound), result)
+            server = sessions(ReadNetwork(northbound, southbound)) if has_hosts else Sessions()
             # `client` and `store` are those of the southbound database, which has the hosts' state.
             hosts = without_flows(client or ReadOnlyClient(copy_of(sb, store).database, where), sb) if has_hosts else []
         # Drop the cached copy, because testing a fix changes it.
         copy = Preview(scratch(nb, rows), scratch(sb, hosts)) if has_hosts else self._compiled(rows)
         self._latest = None
-        result = with_tested_fix(
-            result, copy, lambda on_hosts: answer(*copy.fetches, *words, on_hosts=on_hosts), on_hosts=has_hosts
+        options = [] if has_hosts else ["no-hosts"]
+        result = repaired_in(
+            result, copy, words, options, (), apply=apply_fixes, server=server, progress=lambda text: None
         )
         return readable_answer(ReadNetwork(*copy.fetches), result, everything=True)
 

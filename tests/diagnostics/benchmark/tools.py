@@ -190,7 +190,7 @@ def without_search_for_side_effects() -> Iterator[None]:
     """Let `why` test only that a fix repairs the traffic."""
     nothing = Consequences(UNKNOWN, (), (), (), (), (), left_out=("other traffic was not tested",))
     with (
-        patch("pyovn.cli.why.remedy.consequences", return_value=nothing),
+        patch("pyovn.diagnostics.tools.repair.trial.consequences", return_value=nothing),
         patch("pyovn.cli.why.history_undo.consequences", return_value=nothing),
     ):
         yield

@@ -7,10 +7,10 @@ from io import StringIO
 from pathlib import Path
 from typing import NamedTuple
 
-from pyovn.cli.copies import scratch
 from pyovn.cli.why import ask
 from pyovn.cli.why.host_access import HostAccess
 from pyovn.command_io.database_copy import read_database
+from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.schemas import nb
 from tests.clouds.answers import refuse
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.cli.copies import scratch
 from pyovn.core.value import replace
 from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.model.endpoints.problems import with_readable_names
 from pyovn.diagnostics.model.network.liveness import CHECK_COMMAND
 from pyovn.northd.flow import Problem

@@ -2,8 +2,8 @@
 
 import pytest
 
-from pyovn.cli.copies import rows_of
 from pyovn.cli.nbctl.problems import examined
+from pyovn.diagnostics.model.database.scratch import rows_of
 from pyovn.northd.problems.finder import problems_of
 from pyovn.schemas import nb
 from tests.diagnostics.clouds.recorded_zone import rows_in

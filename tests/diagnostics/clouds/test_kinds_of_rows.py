@@ -7,9 +7,10 @@ from io import StringIO
 import pytest
 
 from pyovn.cli import nbctl
-from pyovn.cli.copies import ReadOnlyClient, rows_of, scratch
+from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.why import ask
 from pyovn.cli.why.host_access import HostAccess
+from pyovn.diagnostics.model.database.scratch import rows_of, scratch
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.schemas import nb
 

@@ -9,7 +9,7 @@ import shlex
 
 import pytest
 
-from pyovn.cli.copies import scratch
+from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.storage.log import encode

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from pyovn.cli import nbctl
-from pyovn.cli.copies import ReadOnlyClient, scratch
+from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.ctl.records import get_record
 from pyovn.cli.ctl.rows import Rows
 from pyovn.cli.ctl.schema import Schema
@@ -18,6 +18,7 @@ from pyovn.diagnostics.engine.explain.listing import table_of
 from pyovn.diagnostics.engine.explain.survey import SurveyTerms
 from pyovn.diagnostics.engine.reach.traffic import parse_traffic
 from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.model.endpoints import directory
 from pyovn.diagnostics.model.endpoints.directory import COLUMNS
 from pyovn.diagnostics.model.endpoints.groups import ends_in, find_group, machines_on

@@ -8,7 +8,8 @@ from unittest.mock import Mock
 import pytest
 
 from pyovn.cli.client import Unreachable
-from pyovn.cli.copies import scratch, without_flows
+from pyovn.cli.copies import without_flows
+from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.tools.map.view import View
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.programs.subcommands import map as program

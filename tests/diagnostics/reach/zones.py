@@ -18,11 +18,11 @@ from ipaddress import ip_address
 from itertools import product
 from random import Random
 
-from pyovn.cli.copies import scratch
 from pyovn.cli.why.across_zones import answer_across
 from pyovn.cli.why.invocation import NO, YES
-from pyovn.cli.why.replies import answer_to
 from pyovn.cli.zones import Zones
+from pyovn.diagnostics.engine.explain.from_words import answer_to
+from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.model.network.outside_model import DEFAULTS
 from pyovn.diagnostics.model.zones.source import LoadedSource
 from pyovn.diagnostics.tools.policy.expectations import OK, check, parse_expectations

@@ -11,11 +11,11 @@ from random import Random
 import pytest
 
 from pyovn.cli import nbctl
-from pyovn.cli.copies import scratch
-from pyovn.cli.why.remedy import PreviewClient
+from pyovn.cli.why.apply_fixes import PreviewClient
 from pyovn.command_io.database_copy import CopyError, read_database, read_records
 from pyovn.diagnostics.engine.explain.answer import answer
 from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.tools.policy.consequences import consequences
 from pyovn.diagnostics.tools.policy.difference import flow_difference
 from pyovn.diagnostics.tools.policy.preview import Preview

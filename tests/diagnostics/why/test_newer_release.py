@@ -9,11 +9,12 @@ from itertools import count
 import pytest
 
 from pyovn.cli import inspection, nbctl, sbctl, trace
-from pyovn.cli.copies import ReadOnlyClient, scratch
+from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.why.servers import fetch_through
 from pyovn.command_io.ctl import connect
 from pyovn.command_io.database_copy import read_database
 from pyovn.diagnostics.model.database.fetch import fetch_in
+from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.model.database.versions import newer_release
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.tools.policy.preview import Preview

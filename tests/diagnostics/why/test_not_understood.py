@@ -9,9 +9,9 @@ import os
 
 import pytest
 
-from pyovn.cli.why.replies import answer_to
 from pyovn.diagnostics.engine.explain import answer as answering
 from pyovn.diagnostics.engine.explain.answer import decide, traffic_of
+from pyovn.diagnostics.engine.explain.from_words import answer_to
 from pyovn.diagnostics.engine.explain.listing import table_of
 from pyovn.diagnostics.engine.explain.question import Question, kind_of
 from pyovn.diagnostics.engine.explain.survey import SurveyTerms

@@ -8,9 +8,9 @@ from unittest.mock import Mock
 import pytest
 
 from pyovn.cli.client import CommandError
-from pyovn.cli.why import remedy, repair
 from pyovn.diagnostics.engine.explain.causes.permissions import PUBLIC
 from pyovn.diagnostics.model.endpoints.lookup import INTERNET
+from pyovn.diagnostics.tools.repair import search, trial
 from tests.diagnostics.why.small_network import type_in
 
 pytestmark = pytest.mark.ci_only
@@ -101,7 +101,7 @@ def test_untested_acl_lets_the_replies_pass(net):
 
 
 def test_verdict_is_printed_before_the_fix_is_tested(net, monkeypatch):
-    monkeypatch.setattr(repair, "with_tested_fix", Mock(side_effect=CommandError("stopped")))
+    monkeypatch.setattr(search, "with_tested_fix", Mock(side_effect=CommandError("stopped")))
     type_in(net, "lsp-set-enabled vm2 disabled")
     assert net.sh("node1", "pyovn why vm1 vm2").out == "no: vm2 is disabled\n"
 
@@ -141,7 +141,7 @@ def test_fix_opens_all_backends_or_is_not_enough(net, monkeypatch):
     type_in(net, """--apply-after-lb acl-add web from-lport 5 'inport == "vm1" && tcp' drop""")
     found = asked(net, "vm1 10.96.0.11 tcp/80")
     assert found["effect"].startswith("the traffic passes")
-    monkeypatch.setattr(remedy, "MAX_COMMANDS", 1)
+    monkeypatch.setattr(trial, "MAX_COMMANDS", 1)
     partial = asked(net, "vm1 10.96.0.11 tcp/80")
     assert partial["effect"].startswith("not enough") and not partial["remedy"] and "acl-add" in partial["advice"][0]
     type_in(net, "\n".join(f"node1# {command}" for command in found["remedy"]))

@@ -15,8 +15,8 @@ from random import Random
 import pytest
 
 from pyovn.cli import nbctl
-from pyovn.cli.copies import scratch
-from pyovn.cli.why.remedy import PreviewClient
+from pyovn.cli.why.apply_fixes import PreviewClient
+from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.model.network.ranges import exactly
 from pyovn.diagnostics.tools.policy.consequences import consequences
 from pyovn.diagnostics.tools.policy.difference import Comparison

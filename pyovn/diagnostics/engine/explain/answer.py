@@ -83,7 +83,7 @@ def answer(
     """Whether traffic from `source` reaches `destination`. Each is a port, a VM's name, an address, or `internet`.
 
     The databases are on a server (`pyovn.cli.why.servers.fetch_through`), or in this process
-    (`pyovn.diagnostics.engine.reach.store.fetch_in`). `interfaces` are the Interface rows of the local switch. With a
+    (`pyovn.diagnostics.model.database.fetch.fetch_in`). `interfaces` are the Interface rows of the local switch. With a
     `provenance`, the databases are compared along the path. Raises `Unclear` if a name matches no port, or several.
     """
     network = ReadNetwork(northbound, southbound, provenance=provenance)

@@ -1,4 +1,4 @@
-"""Lists the rows, keys and members on a path whose removal may let a packet pass. `cli/why/repair.py` tries them on a
+"""Lists the rows, keys and members on a path whose removal may let a packet pass. `repair/search.py` tries them on a
 copy.
 
 A removal invents no value, so it can find a cause for which no check exists. But it never takes away a protection: a

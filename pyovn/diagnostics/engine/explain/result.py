@@ -13,6 +13,8 @@ NOT_ALWAYS = "not always: "
 """Begins a note about a load balancer backend or an ECMP route that fails while others work."""
 PERHAPS_NOT_ALWAYS = "perhaps not always: "
 """Begins a note about a backend or route whose outcome is unknown, while others work."""
+MAX_NAMES = 4
+"""The number of names that a line of an answer shows without `--all`."""
 OTHER_ZONE = ", unless another availability zone drops it"
 
 

@@ -12,6 +12,8 @@ from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.northd.flow import Problem
 
 CHANGED = "changed"
+MAX_STEPS = 300_000
+"""The limit on analysis steps, after which no more pairs of ports are examined. --preview=all has no limit."""
 UNCHANGED = "unchanged"
 UNKNOWN = "unknown"
 NOT_EXAMINED = (

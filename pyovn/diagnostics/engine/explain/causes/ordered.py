@@ -2,7 +2,7 @@
 
 The trace and the facts about the hosts and the outside decide the verdict. The other sources only give a loss a better
 row and fix, because a trace often ends at a consequence of the real fault. Two further sources need a copy of the
-databases, and so come later: the removal of a row (`cli/why/repair.py`) and the database's log (`cli/why/history.py`).
+databases, and so come later: the removal of a row (`tools/repair/`) and the database's log (`tools/history/`).
 """
 
 from __future__ import annotations

@@ -9,17 +9,10 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from io import StringIO
 from ipaddress import ip_network
-from typing import Any, NamedTuple
+from typing import NamedTuple, TypeAlias
 
 from pyovn.catalogue.fix import Fix, is_testable, notes_of
-from pyovn.cli import nbctl
-from pyovn.cli.client import ServerError
-from pyovn.cli.copies import ReadOnlyClient
-from pyovn.cli.why.preview import MAX_STEPS
-from pyovn.cli.why.side_effects import ALSO_RESTORES, side_effects
-from pyovn.cli.why.text import MAX_NAMES, TESTING
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.outdated import NOT_COMPILED
@@ -32,6 +25,8 @@ from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.tools.policy.consequences import OTHER_ZONES, Consequences, consequences
 from pyovn.diagnostics.tools.policy.difference import TrafficChange
 from pyovn.diagnostics.tools.policy.preview import Preview
+from pyovn.diagnostics.tools.repair import TESTING
+from pyovn.diagnostics.tools.repair.side_effects import ALSO_RESTORES, side_effects
 from pyovn.schemas import nb
 
 MAX_COMMANDS = 12
@@ -39,35 +34,31 @@ MAX_SERVERS = 16
 ONLY_THIS_ZONE = "; other traffic was compared only in this zone"
 
 
-class PreviewClient(ReadOnlyClient):
-    """A `Client` that commits its transactions to a `Preview` instead of a server."""
-
-    def __init__(self, preview: Preview) -> None:
-        super().__init__(preview.stores[0].database, "the copy")
-        self._preview = preview
-
-    def call(self, method: str, params: list[Any], /) -> Any:
-        if method != "transact" or all(operation["op"] == "select" for operation in params[1:]):
-            return super().call(method, params)
-        if (error := self._preview.transact(params[1:])) is not None:
-            raise ServerError(error)
-        return [{"uuid": ["uuid", ""]} for _ in params[1:]]
+Apply: TypeAlias = Callable[[Sequence[str], Preview], str]
+"""Writes the rows that some commands would cause, and returns the error if there is one."""
 
 
-def with_tested_fix(
-    original: Answer,
-    preview: Preview,
-    ask: Callable[[bool], Answer],
-    *,
-    on_hosts: bool = True,
-    max_steps: int | None = MAX_STEPS,
-    max_names: int = MAX_NAMES,
-    progress: Callable[[str], None] = lambda text: None,
-) -> Answer:
+class Copy(NamedTuple):
+    """A copy of the databases, and the way to ask the user's question in it."""
+
+    preview: Preview
+    ask: Callable[..., Answer]
+    """Takes whether the hosts count, and optionally `needs_cause`."""
+    apply: Apply
+    on_hosts: bool
+    max_steps: int | None
+    max_names: int
+    progress: Callable[[str], None]
+
+
+def with_tested_fix(original: Answer, copy: Copy) -> Answer:
     """A negative answer, with any further commands that its fix needs, and with their effect on other traffic.
 
-    The fix must satisfy `is_testable`. `ask` repeats the question in the copy, and takes whether the hosts count.
+    The fix must satisfy `is_testable`.
     """
+    preview = copy.preview
+    ask = copy.ask
+    on_hosts = copy.on_hosts
     unchanged = ask(on_hosts)
     if reason := patch_behind(unchanged):
         return replace(original, effect=f"not tested; {reason}")
@@ -76,7 +67,7 @@ def with_tested_fix(
     blames_acl = original.row is not None and original.row.table == "ACL"
     fails_only_on_hosts = on_hosts and not blames_acl and _always_passes(ask(False))
 
-    repair = _apply_until_repaired(original, preview, ask, progress)
+    repair = _apply_until_repaired(original, copy)
     notes = dict.fromkeys([*notes_of(repair.commands), *original.notes])
     answer = replace(original, remedy=repair.commands, notes=tuple(notes))
     if repair.error:
@@ -97,8 +88,8 @@ def with_tested_fix(
         effect += f"; the copy was compiled with the rules of OVN {KNOWN}"
     answer = replace(answer, effect=effect)
 
-    progress(f"{TESTING}: looking for other traffic that it opens or closes")
-    return with_other_traffic(answer, original, repair.after, preview, max_steps=max_steps, max_names=max_names)
+    copy.progress(f"{TESTING}: looking for other traffic that it opens or closes")
+    return with_other_traffic(answer, original, repair.after, copy)
 
 
 def _waiting_for_northd(original: Answer) -> Answer:
@@ -119,10 +110,9 @@ class _Repair(NamedTuple):
     """The copy's reason for refusing a command."""
 
 
-def _apply_until_repaired(
-    original: Answer, preview: Preview, ask: Callable[[bool], Answer], progress: Callable[[str], None]
-) -> _Repair:
+def _apply_until_repaired(original: Answer, copy: Copy) -> _Repair:
     """Apply the fix and ask again, as long as that brings a new fix. One fault can hide the next."""
+    preview = copy.preview
     commands = list[str]()
     assumptions = list[str]()
     answer = original
@@ -131,14 +121,14 @@ def _apply_until_repaired(
         if answer.remedy[-1] in commands or len(set(commands)) >= MAX_COMMANDS:
             break
         commands += answer.remedy
-        progress(f"{TESTING}: applying {counted(len(commands), 'command')} to the copy")
-        error = apply_fixes(answer.remedy, preview)
+        copy.progress(f"{TESTING}: applying {counted(len(commands), 'command')} to the copy")
+        error = copy.apply(answer.remedy, preview)
         if preview.pass_health_checks():
             assumptions.append("the backends pass their health checks")
         if preview.claim_gateway_ports():
             assumptions.append("the host of the gateway router binds its new ports")
         try:
-            answer = ask(False)
+            answer = copy.ask(False)
         except Unclear as unclear:
             answer = replace(original, sentence=str(unclear), remedy=())
 
@@ -188,13 +178,14 @@ def _withhold_fix(found: Answer, effect: str) -> Answer:
     return replace(found, remedy=(), advice=(*found.advice, advice, *found.guesses), effect=effect)
 
 
-def with_other_traffic(
-    answer: Answer, original: Answer, after: Answer, preview: Preview, *, max_steps: int | None, max_names: int
-) -> Answer:
+def with_other_traffic(answer: Answer, original: Answer, after: Answer, copy: Copy) -> Answer:
     """The answer with the traffic that its fix opens and closes.
 
     `original` and `after` are the answers before and after the fix.
     """
+    preview = copy.preview
+    max_steps = copy.max_steps
+    max_names = copy.max_names
     changes = _consequences_of_fix(preview, max_steps)
     other_changes = [
         change
@@ -261,20 +252,6 @@ def _named_servers(preview: Preview) -> tuple[str, ...]:
             ):
                 found.add(str(next(iter(prefix.hosts()))))
     return tuple(each for each in sorted(found) if not is_private(each) and not owners(network, each))
-
-
-def apply_fixes(remedy: Sequence[str], preview: Preview) -> str:
-    """Write the rows that the commands would cause. Returns the error, if there is one."""
-    output = StringIO()
-    for fix in remedy:
-        assert isinstance(fix, Fix)
-        if not fix.change:
-            continue
-        arguments = [str(word) for word in fix.change]
-        status = nbctl.run(arguments, {}, out=output, err=output, connect=lambda target: PreviewClient(preview))
-        if status != 0:
-            return output.getvalue().splitlines()[-1]
-    return ""
 
 
 def _is_asked(change: TrafficChange, before: Answer, after: Answer) -> bool:

@@ -2,31 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import NamedTuple
+import sys
+from collections.abc import Callable, Collection, Sequence
 
 from pyovn.catalogue.evidence import Evidence
 from pyovn.catalogue.fix import is_testable, notes_of
-from pyovn.cli.why.remedy import apply_fixes, with_other_traffic, with_tested_fix
-from pyovn.cli.why.text import TESTING
 from pyovn.core.value import replace
-from pyovn.diagnostics.engine.explain.result import Answer, Leads, Suggestion, Verdict
+from pyovn.diagnostics.engine.explain.from_words import answer_to
+from pyovn.diagnostics.engine.explain.result import MAX_NAMES, Answer, Leads, Suggestion, Verdict
+from pyovn.diagnostics.model.database.fetch import with_sessions
+from pyovn.diagnostics.model.database.sessions import Sessions
 from pyovn.diagnostics.model.network.errors import Unclear
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.tools.policy.consequences import MAX_STEPS
 from pyovn.diagnostics.tools.policy.preview import Preview
+from pyovn.diagnostics.tools.repair import TESTING
+from pyovn.diagnostics.tools.repair.trial import Apply, Copy, with_other_traffic, with_tested_fix
+from pyovn.schemas import vswitch
 
 _NO_LEADS = Leads()
-
-
-class Copy(NamedTuple):
-    """A copy of the databases, and the way to ask the user's question in it."""
-
-    preview: Preview
-    ask: Callable[..., Answer]
-    """Takes whether the hosts count, and optionally `needs_cause`."""
-    on_hosts: bool
-    max_steps: int | None
-    max_names: int
-    progress: Callable[[str], None]
 
 
 def repaired(answer: Answer, copy: Copy) -> Answer:
@@ -34,15 +28,7 @@ def repaired(answer: Answer, copy: Copy) -> Answer:
     leads = answer.leads or _NO_LEADS
     answer = _with_working_alternative(answer, leads, copy)
     if is_testable(answer.remedy):
-        answer = with_tested_fix(
-            answer,
-            copy.preview,
-            copy.ask,
-            on_hosts=copy.on_hosts,
-            max_steps=copy.max_steps,
-            max_names=copy.max_names,
-            progress=copy.progress,
-        )
+        answer = with_tested_fix(answer, copy)
         # The test takes away a fix that fails, and the leads if the traffic needs no fix.
         has_failed = not answer.remedy and answer.leads is not None
         if not has_failed or not leads.removals:
@@ -75,7 +61,7 @@ def _passes(copy: Copy, leads: Leads, *, on_hosts: bool) -> Answer | None:
 
 
 def _passes_after(fixes: Sequence[str], copy: Copy, leads: Leads, *, on_hosts: bool) -> Answer | None:
-    if apply_fixes(fixes, copy.preview):
+    if copy.apply(fixes, copy.preview):
         return None
     return _passes(copy, leads, on_hosts=on_hosts)
 
@@ -108,11 +94,46 @@ def _with_suggestion(answer: Answer, after: Answer, removal: Evidence, copy: Cop
     untested = replace(
         answer, remedy=removal.remedy, effect="the traffic passes in a test copy of the network", advice=()
     )
-    tested = with_other_traffic(
-        untested, answer, after, copy.preview, max_steps=copy.max_steps, max_names=copy.max_names
-    )
+    tested = with_other_traffic(untested, answer, after, copy)
     sentence = f"the traffic passes without {removal.sentence}, but only you can tell whether that is needed"
     # A cloud would bring the row back.
     commands = () if answer.leads and answer.leads.is_of_cloud else tested.remedy
     suggestion = Suggestion(removal.row, sentence, commands, tested.effect, tested.opens, tested.closes)
     return replace(answer, suggestion=suggestion, ports_briefly=tested.ports_briefly)
+
+
+def repaired_in(
+    answer: Answer,
+    preview: Preview,
+    words: Sequence[str],
+    options: Collection[str],
+    interfaces: Sequence[vswitch.Interface],
+    *,
+    apply: Apply,
+    server: Sessions,
+    progress: Callable[[str], None],
+) -> Answer:
+    """Like `repaired`, for the words and options of `pyovn why`. `server` has the sessions of the hosts."""
+
+    def ask_in_copy(on_hosts: bool, *, needs_cause: bool = True) -> Answer:
+        northbound, southbound = preview.fetches
+        network = ReadNetwork(northbound, with_sessions(southbound, server), outside=preview.outside)
+        is_changed = bool(preview.rows)
+        if on_hosts:
+            is_thorough = "preview" in options or "pipeline" in options
+            copy_options = ["pipeline"] if is_thorough and is_changed and needs_cause else []
+            in_copy = answer_to(network, words, copy_options, interfaces, needs_cause=needs_cause)
+        else:
+            in_copy = answer_to(network, words, ["no-hosts"], (), needs_every_path=is_changed, needs_cause=needs_cause)
+        return in_copy or answer
+
+    copy = Copy(
+        preview,
+        ask_in_copy,
+        apply,
+        on_hosts="no-hosts" not in options,
+        max_steps=None if "preview" in options else MAX_STEPS,
+        max_names=sys.maxsize if "all" in options else MAX_NAMES,
+        progress=progress,
+    )
+    return repaired(answer, copy)
