@@ -25,7 +25,7 @@ from pyovn.ovsdb.store import Store
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Writer
-    from pyovn.cli.zones import ZoneNetwork
+    from pyovn.diagnostics.tools.across_zones.network import ZoneNetwork
     from pyovn.diagnostics.tools.picture.picture import Picture
 
 NAME = "pyovn graph"
@@ -83,7 +83,7 @@ def all_zones(call: QuestionRun, options: Options) -> ZoneNetwork | None:
     given = [(name, value) for name in ("nb", "sb", *TLS) for value in options.all(name)]
     if not names_zones(given, call.host):
         return None
-    from pyovn.cli.zones import ZoneNetwork
+    from pyovn.diagnostics.tools.across_zones.network import ZoneNetwork
 
     try:
         with call.errors():

@@ -8,7 +8,6 @@ from collections.abc import Collection, Iterator
 from pyovn.cli.ctl.session import is_terminal
 from pyovn.cli.nbctl.problems import ERROR, HOSTS, Finding, all_clear, examined, report
 from pyovn.cli.why.invocation import NORTHBOUND, SOUTHBOUND, QuestionRun
-from pyovn.cli.zones import ZoneNetwork
 from pyovn.core.listing import counted
 from pyovn.diagnostics.engine.comparison.differences import all_differences
 from pyovn.diagnostics.model.database.scratch import rows_without_flows
@@ -16,6 +15,7 @@ from pyovn.diagnostics.model.network.outside_model import DEFAULTS
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.model.zones.agreement import ComparedRows, disagreements, missing_zones
 from pyovn.diagnostics.model.zones.rows import ZoneRows
+from pyovn.diagnostics.tools.across_zones.network import ZoneNetwork
 from pyovn.northd.flow import Problem
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.foreign import Origin

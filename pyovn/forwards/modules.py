@@ -121,6 +121,8 @@ MOVED = {
     "pyovn.cli.why.remedy": "pyovn.diagnostics.tools.repair.trial",
     "pyovn.cli.why.repair": "pyovn.diagnostics.tools.repair.search",
     "pyovn.cli.why.side_effects": "pyovn.diagnostics.tools.repair.side_effects",
+    "pyovn.cli.zone_causes": "pyovn.diagnostics.tools.across_zones.causes",
+    "pyovn.cli.zones": "pyovn.diagnostics.tools.across_zones.network",
     "pyovn.logical.alike": "pyovn.logical.match_cache",
     "pyovn.logical.stand_ins": "pyovn.logical.placeholders",
     "pyovn.openflow.action_bits": "pyovn.openflow.actions.bitmap",

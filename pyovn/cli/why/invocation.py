@@ -22,13 +22,13 @@ if TYPE_CHECKING:
     from typing import TypeVar
 
     from pyovn.cli.client import Client, Connect, Writer
-    from pyovn.cli.zones import ZoneNetwork, Zones
     from pyovn.diagnostics.engine.explain.result import Answer
     from pyovn.diagnostics.model.database.fetch import Fetch
     from pyovn.diagnostics.model.network.outside_model import Outside
     from pyovn.diagnostics.model.network.provenance import Copy, Provenance
     from pyovn.diagnostics.model.network.view import ReadNetwork
     from pyovn.diagnostics.model.zones.source import Source
+    from pyovn.diagnostics.tools.across_zones.network import ZoneNetwork, Zones
     from pyovn.diagnostics.tools.policy.preview import Preview
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.client.local import Local
@@ -241,9 +241,9 @@ class QuestionRun:
         """The zones in the files, directories, archives and servers of the command line."""
         reach_packages()
         from pyovn.cli.copies import selected, whole_tables
-        from pyovn.cli.zones import Zones
         from pyovn.diagnostics.model.database.scratch import unchecked
         from pyovn.diagnostics.model.zones.source import LoadedSource
+        from pyovn.diagnostics.tools.across_zones.network import Zones
         from pyovn.schemas import nb, sb
 
         sources: list[Source] = []

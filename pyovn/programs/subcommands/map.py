@@ -16,12 +16,10 @@ from pyovn.cli.getopt import OptionError
 from pyovn.cli.graph import all_zones, examined
 from pyovn.cli.options import COMMON, TLS, Option, Options, parse_options
 from pyovn.cli.tls_variable import tls_words
-from pyovn.cli.why.across_zones import answer_across
 from pyovn.cli.why.apply_fixes import apply_fixes
 from pyovn.cli.why.readable import readable_answer
 from pyovn.cli.why.servers import fetch_through
 from pyovn.cli.why.text import answer_sections
-from pyovn.cli.zones import ZoneNetwork
 from pyovn.command_io.ctl import connect
 from pyovn.command_io.ctl_client import time_of_day
 from pyovn.command_io.database_copy import CopyError, is_remote, only
@@ -43,6 +41,8 @@ from pyovn.diagnostics.model.network.liveness import sessions
 from pyovn.diagnostics.model.network.provenance import Copy, Provenance
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.model.zones.join import unmarked
+from pyovn.diagnostics.tools.across_zones.answer import answer_across
+from pyovn.diagnostics.tools.across_zones.network import ZoneNetwork
 from pyovn.diagnostics.tools.map.metrics import metrics
 from pyovn.diagnostics.tools.map.site import Site, Then
 from pyovn.diagnostics.tools.map.view import View, refusal
@@ -201,7 +201,7 @@ class ZoneQuestions(Questions):
             options.append("no-hosts")
         if not tests_fix:
             options.append("no-preview")
-        found = answer_across(self._network, words, options)
+        found = answer_across(self._network, words, options, apply_fixes)
         if found is None:
             raise Unclear("name two ports, VMs or addresses that exist, and one protocol and port")
         way, back = (

@@ -18,13 +18,14 @@ from ipaddress import ip_address
 from itertools import product
 from random import Random
 
-from pyovn.cli.why.across_zones import answer_across
+from pyovn.cli.why.apply_fixes import apply_fixes
 from pyovn.cli.why.invocation import NO, YES
-from pyovn.cli.zones import Zones
 from pyovn.diagnostics.engine.explain.from_words import answer_to
 from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.model.network.outside_model import DEFAULTS
 from pyovn.diagnostics.model.zones.source import LoadedSource
+from pyovn.diagnostics.tools.across_zones.answer import answer_across
+from pyovn.diagnostics.tools.across_zones.network import Zones
 from pyovn.diagnostics.tools.policy.expectations import OK, check, parse_expectations
 from pyovn.logical.tables import Table
 from pyovn.ovsdb.client.local import Local
@@ -163,7 +164,7 @@ class AllZones:
         network = self._zones.network_for(
             words[:2], lambda some: answer_to(some, words, ["no-hosts"], ()), on_hosts=True, outside=outside
         )
-        return answer_across(network, words, ["no-preview"])
+        return answer_across(network, words, ["no-preview"], apply_fixes)
 
     def compare(self, question, arrives, is_answered, retry):
         """The result for a question, given the fate of real packets, and a description.
@@ -180,7 +181,7 @@ class AllZones:
             return "wrong: half a path", line
         if (never.result == OK and arrives) or (must.result == OK and not is_answered):
             return "wrong check", line
-        if why.verdict is not answer_across(self._whole, words, ["no-preview"]).verdict:
+        if why.verdict is not answer_across(self._whole, words, ["no-preview"], apply_fixes).verdict:
             return "wrong: all zones give another verdict", line
         if not why.certain:
             return "unknown together", line

@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from pyovn.cli.zone_causes import with_disagreements
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.result import Verdict
 from pyovn.diagnostics.model.database.fetch import fetch_in
@@ -24,6 +23,7 @@ from pyovn.diagnostics.model.zones.drawing import Drawing, without_marks
 from pyovn.diagnostics.model.zones.join import Joined, unmarked
 from pyovn.diagnostics.model.zones.rows import ZoneRows, insertions
 from pyovn.diagnostics.model.zones.source import Source
+from pyovn.diagnostics.tools.across_zones.causes import with_disagreements
 from pyovn.diagnostics.tools.picture.network import picture
 from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.northd.problems.finder import Finder
