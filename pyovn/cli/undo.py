@@ -3,41 +3,36 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import closing
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError, Target
 from pyovn.cli.options import TLS, Option, Options
 from pyovn.core.printable import printable
-from pyovn.diagnostics.model.database.row_changes import change_lines, change_title, row_title
-from pyovn.northd.corrections import STATUS_COLUMNS
-from pyovn.ovsdb.change import Change, changed_columns
-from pyovn.ovsdb.engine.database import Committed, Database
-from pyovn.ovsdb.operation import Comment, Commit, Operation, Wait, by_uuid
+from pyovn.diagnostics.model.database.row_changes import change_lines
+from pyovn.diagnostics.tools.history.undo_plan import NAME as NAME
+from pyovn.diagnostics.tools.history.undo_plan import (
+    UndoRefused,
+    configuring,
+    plan,
+    summary,
+)
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.operation import Operation
 from pyovn.ovsdb.protocol.wire import operations_to_json
-from pyovn.ovsdb.row import Table, replaced
 from pyovn.ovsdb.storage.log import Contents
 from pyovn.ovsdb.storage.undo import (
     PastCommit,
-    UndoConflict,
-    configured_columns,
-    guarded_operations,
     past_commits,
-    reverted,
 )
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Client, Connect
 
-NAME = "pyovn undo"
 LAST = "last"
 MIN_NAME = 4
-MAX_SUMMARY = 110
 LISTED = 20
-NAMED = ("Logical_Switch", "Logical_Router", "Load_Balancer")
-"""The tables whose rows are looked up by name, although the schema does not require unique names."""
 OPTIONS = (
     Option("dry-run", short="n", help="show the changes without committing them"),
     Option("all", help=f"list all transactions, not only the latest {LISTED}"),
@@ -58,7 +53,10 @@ def carry_out(options: Options, copy: Database, contents: Contents, connect: Con
     if not options.operands:
         return _listing(commits if "all" in options else commits[-LISTED:], as_json="json" in options)
     chosen = named(commits, options.operands)
-    operations, changes = plan(copy, commits, chosen)
+    try:
+        operations, changes = plan(copy, commits, chosen)
+    except UndoRefused as error:
+        raise CommandError(str(error)) from None
     if not changes:
         return ["These transactions cancel each other, so nothing changes."]
     lines = [*map(summary, chosen), "", *change_lines(changes), ""]
@@ -78,41 +76,6 @@ def _listing(commits: Sequence[PastCommit], *, as_json: bool) -> list[str]:
     return [*map(summary, commits), "", f"`{NAME} ID...` reverts transactions; --dry-run only shows the changes."]
 
 
-def configuring(commits: Sequence[PastCommit]) -> list[PastCommit]:
-    """The commits that changed the configuration. ovn-northd's commits are dropped, and so are changes of `nb_cfg`,
-    which must never decrease.
-    """
-    found = (commit._replace(changes=tuple(_without_counter(commit))) for commit in commits)
-    return [commit for commit in found if commit.changes and not _is_of_northd(commit)]
-
-
-def _without_counter(commit: PastCommit) -> Iterator[Change]:
-    for change in commit.changes:
-        if change.table.__table__ != "NB_Global":
-            yield change
-        elif change.old is not None and change.new is not None:
-            old, new = (replaced(row, {"nb_cfg": 0}, "") for row in (change.old, change.new))
-            if changed_columns(rest := change._replace(old=old, new=new)):
-                yield rest
-
-
-def _is_of_northd(commit: PastCommit) -> bool:
-    configured = (
-        configured_columns(change, STATUS_COLUMNS.get(change.table.__table__, ())) for change in commit.changes
-    )
-    return commit.comment in ("", "ovn-northd") and not any(configured)
-
-
-def summary(commit: PastCommit) -> str:
-    """Describe a commit in one line: its id, local time, and its comment (the command line) or else its rows."""
-    text = printable(commit.comment.replace("\n", "; ")) or ", ".join(map(change_title, commit.changes[:MAX_SUMMARY]))
-    shortened = text if len(text) <= MAX_SUMMARY else f"{text[:MAX_SUMMARY]}…"
-    return (
-        f"{commit.name}  {datetime.fromtimestamp(commit.date_ms / 1000, UTC).astimezone():%Y-%m-%d %H:%M:%S}  "
-        f"{shortened}"
-    )
-
-
 def named(commits: Sequence[PastCommit], words: Sequence[str]) -> list[PastCommit]:
     """The commits that the arguments (ID, ID.. or `last`) select, oldest first."""
     chosen = set[int]()
@@ -127,82 +90,6 @@ def named(commits: Sequence[PastCommit], words: Sequence[str]) -> list[PastCommi
             raise CommandError(f"'{printable(name)}' {fact}; `{NAME}` lists them")
         chosen.update(fitting if name == word else range(fitting[0], len(commits)))
     return [commits[at] for at in sorted(chosen)]
-
-
-def plan(
-    copy: Database, commits: Sequence[PastCommit], chosen: Sequence[PastCommit]
-) -> tuple[list[Operation], Sequence[Change]]:
-    """The transaction that reverts the chosen commits, and the changes that it makes. It is first tried on `copy`,
-    which has the file's rows.
-    """
-    try:
-        operations = list(guarded_operations(reverted(copy, chosen, STATUS_COLUMNS), STATUS_COLUMNS))
-    except UndoConflict as conflict:
-        raise CommandError(_explained(conflict, commits, chosen)) from None
-    root = copy.tables["NB_Global"]
-    is_same_database = [Wait(root.table, by_uuid(uuid), ["name"], [], "!=", timeout_ms=0) for uuid in root.rows]
-    comment = Comment(f"{NAME} {' '.join(commit.name for commit in chosen)}")
-    done: list[Committed] = []
-    copy.listeners.append(done.append)
-    outcome = copy.transact(operations)
-    if outcome is not None and outcome.error is not None:
-        raise CommandError(f"later transactions conflict: {printable(outcome.error.details or str(outcome.error))}")
-    changes = done[0].changes if done else ()
-    if taken := next(_reused_identifiers(copy, changes, chosen), ""):
-        raise CommandError(f"later transactions conflict: {printable(taken)}")
-    return [*is_same_database, *operations, comment, Commit(durable=True)], changes
-
-
-def _identifiers(row: Table | None) -> set[str]:
-    """A row's name or addresses that should be unique although the schema does not enforce it. A name should be unique
-    in its table, and a port's address on its logical switch.
-    """
-    if row is None or row.__table__ not in (*NAMED, "Logical_Switch_Port"):
-        return set()
-    if row.__table__ in NAMED:
-        return {f"name {name}" for name in [getattr(row, "name", "")] if name}
-    words = " ".join([*getattr(row, "addresses", ()), getattr(row, "dynamic_addresses", None) or ""]).lower().split()
-    return {f"address {word}" for word in words if ":" in word or "." in word}
-
-
-def _reused_identifiers(copy: Database, changes: Sequence[Change], chosen: Sequence[PastCommit]) -> Iterator[str]:
-    """Describe each name or address that the undo would restore, but that another row has taken in the meantime."""
-    restored = {change.uuid for commit in chosen for change in commit.changes}
-    for change in changes:
-        regained = _identifiers(change.new) - _identifiers(change.old)
-        rows = copy.tables[change.table.__table__].rows
-        candidates: Iterable[str] = rows if regained else ()
-        if regained and change.table.__table__ not in NAMED:
-            ports = (getattr(switch, "ports", ()) for switch in copy.tables["Logical_Switch"].rows.values())
-            candidates = next((some for some in ports if change.uuid in some), ())
-        for other in (rows[uuid] for uuid in candidates if uuid not in restored):
-            yield from (
-                f"{row_title(other)} ({other.uuid[:8]}) has the {each}"
-                for each in sorted(regained & _identifiers(other))
-            )
-
-
-def _explained(conflict: UndoConflict, commits: Sequence[PastCommit], chosen: Sequence[PastCommit]) -> str:
-    row = conflict.change.new or conflict.change.old
-    assert row is not None
-
-    def is_in_the_way(change: Change) -> bool:
-        return change.uuid == row.uuid and (
-            change.old is None or change.new is None or conflict.column in changed_columns(change)
-        )
-
-    later = commits[commits.index(conflict.commit) + 1 :]
-    others = [commit for commit in later if commit not in chosen and any(map(is_in_the_way, commit.changes))]
-    fact = (
-        f"{f'{conflict.column} of ' if conflict.column else ''}{row_title(row)} has changed since "
-        f"{conflict.commit.name}"
-    )
-    if not others:
-        return fact
-    together = " ".join(commit.name for commit in (*chosen, *others))
-    return "\n".join(
-        (f"{fact}, by", *(f"  {summary(commit)}" for commit in others), f"To revert that too: {NAME} {together}")
-    )
 
 
 def send(client: Client, database: str, operations: Sequence[Operation]) -> None:

@@ -118,6 +118,7 @@ MOVED = {
         for name in names.split()
     },
     "pyovn.cli.row_changes": "pyovn.diagnostics.model.database.row_changes",
+    "pyovn.cli.why.history_undo": "pyovn.diagnostics.tools.history.undo_fix",
     "pyovn.cli.why.remedy": "pyovn.diagnostics.tools.repair.trial",
     "pyovn.cli.why.repair": "pyovn.diagnostics.tools.repair.search",
     "pyovn.cli.why.side_effects": "pyovn.diagnostics.tools.repair.side_effects",

@@ -12,12 +12,12 @@ from typing import get_args, get_origin, get_type_hints
 from pyovn.catalogue.evidence import Row
 from pyovn.cli.nbctl.problems import Finding, Summary
 from pyovn.cli.why.check import CheckSummary
-from pyovn.cli.why.history_text import History, Transaction, WithHistory
 from pyovn.cli.why.preview import PreviewSummary
 from pyovn.cli.why.text import is_in_json
 from pyovn.diagnostics.engine.explain.listing import TrafficLine, TrafficTable
 from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
 from pyovn.diagnostics.engine.explain.result import Answer, Hop, Suggestion, Verdict
+from pyovn.diagnostics.tools.history.result import History, Transaction, WithHistory
 from pyovn.diagnostics.tools.policy.consequences import Consequences, FlowChange, NewProblem
 from pyovn.diagnostics.tools.policy.dependencies import Dependency
 from pyovn.diagnostics.tools.policy.difference import TrafficChange

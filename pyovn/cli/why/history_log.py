@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
-from typing import NamedTuple
 
 import msgspec
 
@@ -14,27 +13,14 @@ from pyovn.cli.why.invocation import NORTHBOUND, QuestionRun, is_file
 from pyovn.core.paths import ovn_paths
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.diagnostics.tools.history.rows import Rows
-from pyovn.diagnostics.tools.history.timeline import Timeline, state_of, timeline_of
-from pyovn.ovsdb.engine.database import Database
-from pyovn.ovsdb.storage.undo import PastCommit, past_commits
+from pyovn.diagnostics.tools.history.timeline import Log, Timeline, state_of, timeline_of
+from pyovn.ovsdb.storage.undo import past_commits
 from pyovn.schemas import nb
 
 FILE = "ovnnb_db.db"
 USUAL_FOLDERS = ("/var/lib/ovn", "/etc/ovn", "/var/lib/openvswitch", "/etc/openvswitch")
 SERVERS = ("ovnnb_db", "ovn-central")
 """The names of the pid files of the daemons that may serve the northbound database."""
-
-
-class Log(NamedTuple):
-    timeline: Timeline
-    file: str = ""
-    """Empty if only a backup is compared with the server."""
-    database: Database | None = None
-    commits: tuple[PastCommit, ...] = ()
-    """The file's database and commits in its own schema, as `pyovn undo` reads them."""
-    begins_ms: int = 0
-    """The time of the first state; 0 if the file does not tell."""
-    notes: tuple[str, ...] = ()
 
 
 def default_file(call: QuestionRun) -> str:

@@ -9,11 +9,12 @@ from collections.abc import Sequence
 from pyovn.cli.client import CommandError, ServerError, Unreachable
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import COMMON, TLS, Options, parse_options
-from pyovn.cli.undo import DESCRIPTION, NAME, OPTIONS, carry_out
+from pyovn.cli.undo import DESCRIPTION, OPTIONS, carry_out
 from pyovn.command_io.ctl import connect
 from pyovn.command_io.database_copy import CopyError, read_records
 from pyovn.core.paths import default_nb_db, ovn_paths
 from pyovn.daemons.real.program import shown
+from pyovn.diagnostics.tools.history.undo_plan import NAME
 from pyovn.schemas import nb
 
 

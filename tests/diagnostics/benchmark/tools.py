@@ -191,6 +191,6 @@ def without_search_for_side_effects() -> Iterator[None]:
     nothing = Consequences(UNKNOWN, (), (), (), (), (), left_out=("other traffic was not tested",))
     with (
         patch("pyovn.diagnostics.tools.repair.trial.consequences", return_value=nothing),
-        patch("pyovn.cli.why.history_undo.consequences", return_value=nothing),
+        patch("pyovn.diagnostics.tools.history.undo_fix.consequences", return_value=nothing),
     ):
         yield

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
-from typing import Any
+from typing import Any, NamedTuple
 
 from pyovn.diagnostics.model.database.versions import origin_of, recorded
 from pyovn.diagnostics.tools.history.rows import Rows, name_of
@@ -135,3 +135,15 @@ def former_names(commits: Sequence[PastCommit]) -> set[str]:
             elif is_up and not was_up:
                 names.pop(uuid, None)
     return set(names.values())
+
+
+class Log(NamedTuple):
+    timeline: Timeline
+    file: str = ""
+    """Empty if only a backup is compared with the server."""
+    database: Database | None = None
+    commits: tuple[PastCommit, ...] = ()
+    """The file's database and commits in its own schema, as `pyovn undo` reads them."""
+    begins_ms: int = 0
+    """The time of the first state; 0 if the file does not tell."""
+    notes: tuple[str, ...] = ()

@@ -1,6 +1,6 @@
 """Explains a look-up that fails because a router port is missing, is attached to nothing, or has lost its subnet.
 
-The rows that are left do not show what a deleted row held, so these fixes have blanks. `cli/why/history.py` finds the
+The rows that are left do not show what a deleted row held, so these fixes have blanks. `tools/history/` finds the
 row in the log.
 """
 

@@ -4,24 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from pyovn.catalogue.fix import Fix
-from pyovn.cli import undo
-from pyovn.cli.client import CommandError
-from pyovn.cli.ctl.grammar import TLS
-from pyovn.cli.why.history_log import Log, default_file
-from pyovn.cli.why.history_text import History
-from pyovn.cli.why.invocation import NORTHBOUND, QuestionRun, is_file
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.result import MAX_NAMES
 from pyovn.diagnostics.model.clouds.cloud import Cloud
 from pyovn.diagnostics.model.clouds.known import describe, owner_of
-from pyovn.diagnostics.model.network.words import command
+from pyovn.diagnostics.tools.history import undo_plan
 from pyovn.diagnostics.tools.history.edits import edits_of
+from pyovn.diagnostics.tools.history.request import Request
+from pyovn.diagnostics.tools.history.result import History
 from pyovn.diagnostics.tools.history.rows import Rows, name_of, parents, references
 from pyovn.diagnostics.tools.history.search import Cause, Search
-from pyovn.diagnostics.tools.history.timeline import changes_between, state_in
+from pyovn.diagnostics.tools.history.timeline import Log, changes_between, state_in
 from pyovn.diagnostics.tools.history.trial import Grade, Outcome, Trial
+from pyovn.diagnostics.tools.history.undo_plan import UndoRefused
 from pyovn.diagnostics.tools.policy.consequences import MAX_STEPS, consequences
 from pyovn.diagnostics.tools.repair.side_effects import side_effects
 from pyovn.ovsdb.engine.database import Database
@@ -32,7 +28,7 @@ BY_HAND = "revert these rows by hand"
 
 
 def with_fix(
-    history: History, call: QuestionRun, log: Log, causes: Sequence[Cause], search: Search, *, trial: Trial
+    history: History, request: Request, log: Log, causes: Sequence[Cause], search: Search, *, trial: Trial
 ) -> History:
     """Add the tested `pyovn undo`, or advice. This changes the log's database."""
     if owners := _owners(causes):
@@ -43,14 +39,14 @@ def with_fix(
     if log.database is None or "" in names:
         return replace(history, advice=(BY_HAND,))
     try:
-        rows = _after_undo(log.database, undo.configuring(log.commits), names, present)
-    except CommandError as error:
+        rows = _after_undo(log.database, undo_plan.configuring(log.commits), names, present)
+    except UndoRefused as error:
         return replace(
-            history, advice=(f"{BY_HAND}; `{undo.NAME}` refuses, because {str(error).partition(', by')[0]}",)
+            history, advice=(f"{BY_HAND}; `{undo_plan.NAME}` refuses, because {str(error).partition(', by')[0]}",)
         )
     trial.move_to(present)
     after = trial.outcome(rows)
-    line = _command(call, log, names)
+    line = request.undo_command(log, names)
     if after.grade < search.wanted:
         return replace(history, advice=(f"{BY_HAND}; `{line}` is not enough: in a test copy, {after.sentence}",))
     others = sum(1 for each in changes_between(present, rows) for _ in edits_of(each))
@@ -59,17 +55,18 @@ def with_fix(
     if others > 0:
         effect += f"; it also reverts {counted(others, 'other change')}, which --dry-run shows"
         line = line.but(guess="it is a guess that the other changes are not needed")
-    return _with_side_effects(replace(history, remedy=(line,), effect=effect), call, trial)
+    return _with_side_effects(replace(history, remedy=(line,), effect=effect), request, trial)
 
 
-def with_untested_fix(history: History, call: QuestionRun, log: Log, cause: Cause) -> History:
+def with_untested_fix(history: History, request: Request, log: Log, cause: Cause) -> History:
     """Add the advice to undo a transaction whose effect no copy can show."""
     if owners := _owners([cause]):
         return replace(history, owner=tuple(owners), advice=(next(iter(owners.values())).advice([]),))
     if cause.commit is None or not cause.commit.name:
         return replace(history, advice=(BY_HAND,))
     return replace(
-        history, advice=(f"if the traffic has failed since then, try `{_command(call, log, [cause.commit.name])}`",)
+        history,
+        advice=(f"if the traffic has failed since then, try `{request.undo_command(log, [cause.commit.name])}`",),
     )
 
 
@@ -82,19 +79,19 @@ def _short_of_yes(after: Outcome) -> str:
 
 
 def _after_undo(database: Database, commits: Sequence[PastCommit], names: Sequence[str], present: Rows) -> Rows:
-    """The state that `pyovn undo` would make of the server's present one. Raises `CommandError` if the command would
+    """The state that `pyovn undo` would make of the server's present one. Raises `UndoRefused` if the command would
     refuse.
     """
     chosen = [commit for commit in commits if commit.name in names]
     before = state_in(database)
     rows = dict(present)
     if len(chosen) < len(names):
-        raise CommandError("ovn-northd writes such columns too, and they may report the state of hosts")
-    undo.plan(database, commits, chosen)
+        raise UndoRefused("ovn-northd writes such columns too, and they may report the state of hosts")
+    undo_plan.plan(database, commits, chosen)
     outdated = {change.uuid for change in changes_between(before, present)}
     for table, uuid, _, new in changes_between(before, state_in(database)):
         if uuid in outdated:
-            raise CommandError("the server's rows differ from the file's")
+            raise UndoRefused("the server's rows differ from the file's")
         if new is None:
             del rows[table, uuid]
         else:
@@ -102,27 +99,17 @@ def _after_undo(database: Database, commits: Sequence[PastCommit], names: Sequen
     return rows
 
 
-def _with_side_effects(history: History, call: QuestionRun, trial: Trial) -> History:
+def _with_side_effects(history: History, request: Request, trial: Trial) -> History:
     """List the traffic that the undo opens, and withdraw the command if it closes any that works."""
-    if "no-preview" in call.options:
+    if "no-preview" in request.options:
         return replace(history, effect=f"{history.effect}; other traffic was not tested")
-    call.host.progress("testing the effect of the fix on other traffic")
-    found = consequences(trial.preview, None, None if "preview" in call.options else MAX_STEPS, unusual=False)
+    request.progress("testing the effect of the fix on other traffic")
+    found = consequences(trial.preview, None, None if "preview" in request.options else MAX_STEPS, unusual=False)
     opens, closes, is_harmful = side_effects(trial.preview.networks()[1], found.reachability, MAX_NAMES)
     history = replace(history, effect="; ".join((history.effect, *found.left_out)), opens=opens, closes=closes)
     if is_harmful:
         return replace(history, remedy=(), advice=(f"{BY_HAND}; `{history.remedy[0]}` would close other traffic",))
     return history
-
-
-def _command(call: QuestionRun, log: Log, names: Sequence[str]) -> Fix:
-    # `pyovn undo` cannot read a file in an archive. The server's own file has the same transactions.
-    is_collected = call.northbound_source is not None
-    options = [] if is_collected or log.file == default_file(call) else [f"--file={log.file}"]
-    if "nb" in call.options and not is_file(call.remote(NORTHBOUND)):
-        options.append(f"--db={call.remote(NORTHBOUND)}")
-    options += (f"--{name}={value}" for name, value in call.options.items() if name in TLS)
-    return command(*undo.NAME.split(), *options, *names)
 
 
 def _owners(causes: Sequence[Cause]) -> dict[str, Cloud]:
