@@ -166,6 +166,8 @@ MOVED_PACKAGES = {
     "pyovn.kernel_datapath": "pyovn.vswitch.datapath.ebpf.program",
     "pyovn.programs.client": "pyovn.command_io",
     **{f"pyovn.programs.{name}": f"pyovn.{name}" for name in ("manual", "replacement", "services")},
+    "pyovn.lab.shell": "pyovn.lab.unix.shell",
+    **{f"pyovn.lab.{name}_tools": f"pyovn.lab.unix.{name}" for name in ("net", "system", "text")},
     "pyovn.vswitch.userspace": "pyovn.vswitch.datapath.python",
     "pyovn.vswitchd.ebpf": "pyovn.vswitch.datapath.ebpf",
     "pyovn.vswitchd.openvswitch": "pyovn.vswitch.datapath.module",

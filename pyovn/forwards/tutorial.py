@@ -12,7 +12,7 @@ from pyovn.lab.page.blocks import find_blocks, page_lines
 from pyovn.lab.page.compare import matches
 from pyovn.lab.page.page import OWN
 from pyovn.lab.page.steps import read_steps
-from pyovn.lab.shell import Outcome
+from pyovn.lab.unix.shell import Outcome
 
 __all__ = ["Played", "Step", "matches", "parse", "play"]
 

@@ -7,8 +7,7 @@ is simulated:
 - `daemons/`: processes and their streams. `disk.py` has their files, and loses unsynced data in a power cut.
 - `underlay.py`: the network between hosts, with the faults of `link.py`.
 - `guest/`: the network stack of a VM.
-- `shell/`: the hosts' shell interpreter, with the commands of `ovn_tools/`, `net_tools/`, `text_tools/` and
-  `system_tools/`.
+- `unix/`: the hosts' shell and Unix tools. `ovn_tools/` adds the commands of OVN and Open vSwitch.
 
 A `LabSite` (`site.py`) is a set of hosts that run command lines. `cloud.py` builds switches, routers and VMs with
 command lines only, so topology files, the `pyovn lab` prompt and tutorials (`page/`) also work on real daemons in

@@ -17,8 +17,8 @@ from pyovn.lab.cloud import Cloud
 from pyovn.lab.files import FileError
 from pyovn.lab.link import Link, change
 from pyovn.lab.mistake import Failed
-from pyovn.lab.shell import Outcome
 from pyovn.lab.underlay import UPLINK
+from pyovn.lab.unix.shell import Outcome
 from pyovn.lab.vm import Vm
 from pyovn.lab.vm_command import parse_vm_command
 from pyovn.lab.world import World, uuid_source

@@ -11,7 +11,7 @@ from pyovn.lab.capture import Capture, Seen
 from pyovn.lab.guest import packets
 from pyovn.lab.guest.device import Device
 from pyovn.lab.mistake import Mistake
-from pyovn.lab.net_tools.tcpdump_text import Printer
+from pyovn.lab.unix.net.tcpdump_text import Printer
 from pyovn.logical.annotate import annotate
 from pyovn.logical.evaluate import evaluate
 from pyovn.logical.lexer import LogicalError

@@ -8,10 +8,10 @@ from __future__ import annotations
 from pyovn.lab.devices import Devices
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.lan import Lan
-from pyovn.lab.net_tools.command import Names
-from pyovn.lab.net_tools.ip import Namespaces
-from pyovn.lab.net_tools.programs import net_tools
-from pyovn.lab.system_tools.programs import host_shell
+from pyovn.lab.unix.net.command import Names
+from pyovn.lab.unix.net.ip import Namespaces
+from pyovn.lab.unix.net.programs import net_tools
+from pyovn.lab.unix.system.programs import host_shell
 from pyovn.lab.world import World
 
 

@@ -18,9 +18,9 @@ from pyovn.lab.machine import Machine
 from pyovn.lab.mistake import Mistake, NoCentralNode
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.programs import ovn_tools
-from pyovn.lab.shell import Outcome
 from pyovn.lab.switches import LabSwitch, rows_of
 from pyovn.lab.underlay import UPLINK, Underlay
+from pyovn.lab.unix.shell import Outcome
 from pyovn.lab.vm import Vm
 from pyovn.lab.world import World
 from pyovn.ovsdb.engine.database import Database

@@ -22,9 +22,9 @@ from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.names import OUTSIDE
 from pyovn.lab.network import Network
 from pyovn.lab.prompt_words import changes, completions, is_ovn_program, may_change_northbound, with_addresses
-from pyovn.lab.shell import NO_SUCH_PROGRAM, Outcome
 from pyovn.lab.topology_file import SUFFIXES, Topology
 from pyovn.lab.topology_formats import written
+from pyovn.lab.unix.shell import NO_SUCH_PROGRAM, Outcome
 from pyovn.lab.vm import Pinged, Vm
 
 STARTING_S = 1.0

@@ -9,8 +9,8 @@ from collections.abc import Iterable
 
 from pyovn.lab.cloud import Cloud
 from pyovn.lab.link import UNITS
-from pyovn.lab.net_tools.programs import TOOLS
 from pyovn.lab.ovn_tools.programs import MAINS
+from pyovn.lab.unix.net.programs import TOOLS
 from pyovn.lab.vm_command import KEYS as VM_KEYS
 
 _CLIENT = re.compile(r"(?<![\w./-])(?:ping6?|arping|traceroute6?|tracepath|curl|wget|nc|ncat|iperf3?) [^;|&<>]*")

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from pyovn.lab.prompt import Prompt
-from pyovn.lab.shell import Outcome
 from pyovn.lab.topology_file import SMALL, load, read
+from pyovn.lab.unix.shell import Outcome
 
 TOPOLOGY = SMALL.replace("[switch.web]\n", "[switch.web]\ndhcp = true\n")
 QUESTION = "why vm1 db2 tcp/5432"

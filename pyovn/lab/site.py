@@ -12,8 +12,8 @@ from typing import Concatenate, ParamSpec, TypeVar
 
 from pyovn.lab.link import Link
 from pyovn.lab.mistake import Failed
-from pyovn.lab.shell import Outcome
 from pyovn.lab.underlay import UPLINK
+from pyovn.lab.unix.shell import Outcome
 
 SOUTHBOUND_PORT = 6642
 SYNC_S = 10

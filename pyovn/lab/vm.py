@@ -15,8 +15,8 @@ from pyovn.lab.guest.guest import Guest, NoRoute
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.guest.tcp import State
 from pyovn.lab.mistake import Mistake
-from pyovn.lab.shell import Outcome
 from pyovn.lab.switches import LabSwitch
+from pyovn.lab.unix.shell import Outcome
 from pyovn.packet.ethernet import BROADCAST, mac_from_text
 
 _COUNTED = re.compile(r"(\d+) packets transmitted, (\d+) (?:packets )?received")

@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from pyovn.lab.shell import Outcome
 from pyovn.lab.showcase import Shown
+from pyovn.lab.unix.shell import Outcome
 from pyovn.programs.subcommands import demo
 
 

@@ -9,8 +9,8 @@ import subprocess
 import pytest
 
 from pyovn.lab import load
-from pyovn.lab.shell.builtins import BUILTINS
-from pyovn.lab.system_tools.programs import host_shell
+from pyovn.lab.unix.shell.builtins import BUILTINS
+from pyovn.lab.unix.system.programs import host_shell
 
 pytestmark = pytest.mark.long
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pyovn.lab.guest.echo import Answer, Ping
 from pyovn.lab.guest.packets import address
-from pyovn.lab.net_tools.ping import report
+from pyovn.lab.unix.net.ping import report
 
 
 def test_ping_counts_losses_and_errors() -> None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from pyovn.lab import Network
-from pyovn.lab.shell import Shell
-from pyovn.lab.shell.parser import parse
-from pyovn.lab.shell.tokens import Incomplete
-from pyovn.lab.text_tools.programs import text_tools
+from pyovn.lab.unix.shell import Shell
+from pyovn.lab.unix.shell.parser import parse
+from pyovn.lab.unix.shell.tokens import Incomplete
+from pyovn.lab.unix.text.programs import text_tools
 
 
 def host_shell() -> Shell:

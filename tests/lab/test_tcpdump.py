@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from pyovn.lab.guest.packets import Packet, build
-from pyovn.lab.net_tools.tcpdump_filter import FilterError, compile_filter
-from pyovn.lab.net_tools.tcpdump_text import Printer
+from pyovn.lab.unix.net.tcpdump_filter import FilterError, compile_filter
+from pyovn.lab.unix.net.tcpdump_text import Printer
 from pyovn.packet import arp, bfd, dns, ethernet, geneve, icmp4, icmp6, igmp, pcap, tcp, udp
 from pyovn.packet.ethernet import Ethernet
 from tests.lab.routed import routed

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.lab.shell.outcome import TooMuch
-from pyovn.lab.text_tools.regex import compile_regex
+from pyovn.lab.unix.shell.outcome import TooMuch
+from pyovn.lab.unix.text.regex import compile_regex
 from tests.lab.test_shell import host_shell
 
 ADDRESSES = """\

@@ -22,7 +22,7 @@ from pyovn.lab.daemons.log_file import ACTIVE_LOG, LogFile, Warned
 from pyovn.lab.daemons.streams import LabListener, LabStream
 from pyovn.lab.disk import Disk
 from pyovn.lab.files import FileError
-from pyovn.lab.shell import Shell
+from pyovn.lab.unix.shell import Shell
 from pyovn.lab.world import World
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.protocol.reconnect import State

@@ -13,7 +13,7 @@ from pyovn.lab.daemons.process import LabDaemon
 from pyovn.lab.databases import PATIENCE_S
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
-from pyovn.lab.shell.arguments import ToolError
+from pyovn.lab.unix.shell.arguments import ToolError
 
 OPTIONS = (
     *COMMON,

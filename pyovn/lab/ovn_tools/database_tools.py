@@ -18,8 +18,8 @@ from pyovn.lab.databases import PLACES, LabClient
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.database_files import is_file, read_database, stored
 from pyovn.lab.ovn_tools.run import NodeRun, outcome_of
-from pyovn.lab.shell.arguments import ToolError
-from pyovn.lab.shell.jobs import Job
+from pyovn.lab.unix.shell.arguments import ToolError
+from pyovn.lab.unix.shell.jobs import Job
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.storage.database_file import load

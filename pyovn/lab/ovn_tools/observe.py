@@ -11,8 +11,8 @@ from pyovn.cli.observe import INTERVAL_S, USAGE, Observation, ObserveHost
 from pyovn.core.management import CommandError as Refused
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
-from pyovn.lab.shell import Outcome
-from pyovn.lab.shell.jobs import Job
+from pyovn.lab.unix.shell import Outcome
+from pyovn.lab.unix.shell.jobs import Job
 
 HINT = "pyovn observe: runs in the background; `fg` stops it and shows its output\n"
 

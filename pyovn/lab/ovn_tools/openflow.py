@@ -17,8 +17,8 @@ from pyovn.core.machine import Opened
 from pyovn.lab.daemons.channel import WakingChannel
 from pyovn.lab.node import MISSING, Node
 from pyovn.lab.ovn_tools.run import NodeRun
-from pyovn.lab.shell import Outcome
-from pyovn.lab.shell.jobs import Job
+from pyovn.lab.unix.shell import Outcome
+from pyovn.lab.unix.shell.jobs import Job
 from pyovn.openflow.connection import Connection, SnoopConnection
 
 PATIENCE_S = 10.0

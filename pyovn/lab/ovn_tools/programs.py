@@ -18,8 +18,8 @@ from pyovn.lab.ovn_tools.openflow import ofctl, open_switch
 from pyovn.lab.ovn_tools.questions import NodeAccess, check, outside, why
 from pyovn.lab.ovn_tools.run import Main, NodeRun, as_program
 from pyovn.lab.ovn_tools.starting import DAEMONS, daemon, ovn_ctl, ovs_ctl
-from pyovn.lab.shell import Program
-from pyovn.lab.shell.arguments import ToolError
+from pyovn.lab.unix.shell import Program
+from pyovn.lab.unix.shell.arguments import ToolError
 from pyovn.schemas import vtep
 
 

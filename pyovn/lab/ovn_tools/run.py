@@ -12,8 +12,8 @@ from pyovn.cli.getopt import OptionError
 from pyovn.lab.files import FileError
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools import database_files
-from pyovn.lab.shell import Outcome, Program
-from pyovn.lab.shell.arguments import ToolError
+from pyovn.lab.unix.shell import Outcome, Program
+from pyovn.lab.unix.shell.arguments import ToolError
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Client

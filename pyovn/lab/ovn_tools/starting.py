@@ -14,7 +14,7 @@ from pyovn.lab.central import Central
 from pyovn.lab.daemons.process import LabDaemon
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
-from pyovn.lab.shell.arguments import ToolError, unsupported
+from pyovn.lab.unix.shell.arguments import ToolError, unsupported
 from pyovn.schemas import vtep
 
 DAEMONS = (

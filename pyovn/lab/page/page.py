@@ -19,9 +19,9 @@ from pyovn.lab.page.player import Played, Player, Verdict
 from pyovn.lab.page.prompts import defined_functions
 from pyovn.lab.page.setting import build_setting
 from pyovn.lab.page.steps import Step, read_steps
-from pyovn.lab.shell.builtins import BUILTINS
 from pyovn.lab.site import LabSite
 from pyovn.lab.topology import DEFAULT, described, names, populate
+from pyovn.lab.unix.shell.builtins import BUILTINS
 
 OWN = "console"
 """The language of the blocks in pages that are written for the lab."""

@@ -15,9 +15,9 @@ from pyovn.lab.page.compare import SAME, UUID, Difference, compare, compare_inte
 from pyovn.lab.page.inventory import CHASSIS, Inventory
 from pyovn.lab.page.places import DATABASES, Places
 from pyovn.lab.page.steps import PLACEHOLDER, Step, placeholder
-from pyovn.lab.shell import Outcome
-from pyovn.lab.shell.job_control import TIMED_OUT
 from pyovn.lab.site import SOUTHBOUND_PORT, LabSite
+from pyovn.lab.unix.shell import Outcome
+from pyovn.lab.unix.shell.job_control import TIMED_OUT
 
 PAUSE_S = 0.5
 """The simulated time between two commands."""

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Set
 from typing import NamedTuple
 
-from pyovn.lab.system_tools.absent import REASONS
+from pyovn.lab.unix.system.absent import REASONS
 
 OWN = re.compile(r"(?:ovn|ovs)(?:db)?-[a-z-]+")
 """The names of OVN's and Open vSwitch's programs."""

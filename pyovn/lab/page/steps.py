@@ -16,8 +16,8 @@ from pyovn.lab.page.prompts import (
     named_prompt,
     prompting_hosts,
 )
-from pyovn.lab.shell.parser import parse
-from pyovn.lab.shell.tokens import Incomplete
+from pyovn.lab.unix.shell.parser import parse
+from pyovn.lab.unix.shell.tokens import Incomplete
 
 SHELLS = ("sh", "bash", "shell")
 MAX_LINES = 200

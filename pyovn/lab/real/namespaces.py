@@ -17,7 +17,7 @@ from tempfile import TemporaryFile
 from typing import IO
 
 from pyovn.lab.mistake import Failed
-from pyovn.lab.shell import Outcome
+from pyovn.lab.unix.shell import Outcome
 
 NEEDED = ("unshare", "nsenter", "ip", "mount")
 ENGINES = ("podman", "docker")

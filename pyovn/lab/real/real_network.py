@@ -19,9 +19,9 @@ from pyovn.lab.link import Link, change
 from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.real.namespaces import GuestContainer, KernelHost, Launched, check_machine, run_watched
 from pyovn.lab.real.real_shell import RealShell
-from pyovn.lab.shell import Outcome
 from pyovn.lab.site import SYNC_S
 from pyovn.lab.underlay import JUMBO, UPLINK
+from pyovn.lab.unix.shell import Outcome
 from pyovn.lab.world import World
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.foreign import RECORD, fill_unchecked, rows_in_database

@@ -18,16 +18,16 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
-from pyovn.lab.net_tools.http_server import server_arguments
-from pyovn.lab.net_tools.ping import USUAL_COUNT
-from pyovn.lab.net_tools.programs import TOOLS
 from pyovn.lab.ovn_tools.programs import MAINS
 from pyovn.lab.page.places import DATABASES
 from pyovn.lab.real.namespaces import KernelHost, Launched
-from pyovn.lab.shell import Outcome
-from pyovn.lab.shell.arguments import ToolError
-from pyovn.lab.shell.jobs import Job
-from pyovn.lab.system_tools.programs import host_shell
+from pyovn.lab.unix.net.http_server import server_arguments
+from pyovn.lab.unix.net.ping import USUAL_COUNT
+from pyovn.lab.unix.net.programs import TOOLS
+from pyovn.lab.unix.shell import Outcome
+from pyovn.lab.unix.shell.arguments import ToolError
+from pyovn.lab.unix.shell.jobs import Job
+from pyovn.lab.unix.system.programs import host_shell
 
 REAL = (*MAINS, *TOOLS, "ip", "ovs-pki", "ovs-tcpdump")
 COPY = "/run/page"

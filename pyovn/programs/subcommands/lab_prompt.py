@@ -20,9 +20,9 @@ from pyovn.lab.network import Network
 from pyovn.lab.page.encoding import PageError, decode
 from pyovn.lab.prompt import Prompt
 from pyovn.lab.real.limits import Exhausted, limited
-from pyovn.lab.shell import Outcome
 from pyovn.lab.topology_file import SMALL, Topology, build, read
 from pyovn.lab.topology_formats import written
+from pyovn.lab.unix.shell import Outcome
 from pyovn.programs.subcommands.lab_lines import read_lines
 from pyovn.programs.subcommands.lab_pages import LIMITS, load
 from pyovn.programs.subcommands.lab_terminal import agrees, progress, refuse

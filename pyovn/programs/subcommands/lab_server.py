@@ -26,8 +26,8 @@ from pyovn.lab.real.lab_directory import LabDirectory
 from pyovn.lab.real.lab_relay import Client
 from pyovn.lab.real.lab_sockets import LabSockets
 from pyovn.lab.real.termination import Terminated, raise_on_termination
-from pyovn.lab.shell import Outcome
 from pyovn.lab.topology_file import Topology
+from pyovn.lab.unix.shell import Outcome
 from pyovn.programs.subcommands.lab_lines import run_line
 from pyovn.programs.subcommands.lab_prompt import MappedPrompt, Use, write_file
 from pyovn.programs.subcommands.lab_terminal import progress, refuse, say
