@@ -10,9 +10,9 @@ is simulated:
 - `unix/`: the hosts' shell and Unix tools. `ovn_tools/` adds the commands of OVN and Open vSwitch.
 
 A `LabSite` (`site.py`) is a set of hosts that run command lines. `cloud.py` builds switches, routers and VMs with
-command lines only, so topology files, the `pyovn lab` prompt and tutorials (`page/`) also work on real daemons in
-namespaces (`real/`). Switches and ports are read from the northbound database, so `saved/` and `cloud_copy/` can
-start a lab from databases. Read `network.py`, then `node.py`.
+command lines only, and `compute.py` stops and migrates VMs. So topology files, the `pyovn lab` prompt and tutorials
+(`page/`) also work on real daemons in namespaces (`real/`). Switches and ports are read from the northbound database,
+so `saved/` and `cloud_copy/` can start a lab from databases. Read `network.py`, then `node.py`.
 """
 
 from pyovn.lab.lab_file import load, save

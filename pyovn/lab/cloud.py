@@ -12,8 +12,8 @@ import re
 import shlex
 from abc import abstractmethod
 from collections import Counter
-from collections.abc import Iterable, Sequence
-from itertools import combinations
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import combinations, count
 
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.model.clouds.known import label
@@ -23,7 +23,7 @@ from pyovn.lab.guest.packets import Address
 from pyovn.lab.guest.routing import EVERYWHERE
 from pyovn.lab.link import describe
 from pyovn.lab.mistake import Failed, Mistake, Refused, UnknownMachine
-from pyovn.lab.names import OUTSIDE, check_name, device_name
+from pyovn.lab.names import OUTSIDE, SHORT_NAME, check_name, device_name
 from pyovn.lab.registry import Registry
 from pyovn.lab.site import LabSite, locked
 from pyovn.lab.switches import (
@@ -62,6 +62,12 @@ def binding(device: str, port: str, *settings: str) -> str:
     )
 
 
+def interfaces_of(port: nb.LogicalSwitchPort, switch: LabSwitch) -> list[str]:
+    """The addresses of a port, with their prefix lengths."""
+    stated = prefix_lengths_of(port)
+    return [f"{each}/{stated.get(each, switch.subnet_of(each).prefixlen)}" for each in addresses_of(port)[1]]
+
+
 class Cloud(LabSite):
     """A `LabSite` that can create logical switches, routers and VMs."""
 
@@ -76,6 +82,7 @@ class Cloud(LabSite):
         self.vms: dict[str, Vm] = {}
         self.reserved: dict[str, dict[Address, str]] = {}
         """For each switch, the addresses that are kept for VMs which do not exist yet, each with the VM's name."""
+        self._physical_routers: dict[str, Address] = {}
 
     @abstractmethod
     def northbound(self) -> Database:
@@ -182,6 +189,8 @@ class Cloud(LabSite):
             return Vm(self, name, name, no_switch, "", (parse_address(self.addresses[name]),), device=UPLINK)
         switch = self.switches.get(name) if name == OUTSIDE else None
         addresses = () if switch is None else switch.numbered(1)
+        if name in self._physical_routers:
+            addresses = (self._physical_routers[name],)
         return Vm(self, name, name, no_switch, "", addresses, device="eth0")
 
     def device(self, name: str) -> Guest:
@@ -193,7 +202,12 @@ class Cloud(LabSite):
         vm = self.vms.get(name)
         if vm is None:
             return name, line
+        self.check_running(vm)
         return vm.host, f"ip netns exec {shlex.quote(vm.namespace)} sh -c {shlex.quote(line)}"
+
+    def check_running(self, vm: Vm) -> None:
+        if not vm.is_running:
+            raise Refused(f"{vm.name} is stopped; start it first")
 
     def prepare(self, sender: str, text: str) -> None:
         """Start the hosts and VMs that a command needs, where they start on demand.
@@ -237,6 +251,9 @@ class Cloud(LabSite):
         hosts = sorted({vm.host for vm in ends})
         for host in self.stopped.intersection(hosts):
             return f"host {host} is off"
+        for vm in ends:
+            if not vm.is_running:
+                return f"{vm.name} is stopped"
         switch = ends[0].switch
         if switch.covers(destination) and destination not in re.split(r'[\s"/]', self.nbctl("show")):
             if parse_address(destination) not in switch.owners:
@@ -378,6 +395,7 @@ class Cloud(LabSite):
         vm = Vm(
             self, name, host, logical_switch, mac, addresses, port=name, device=device_name(name), uses_dhcp=bool(dhcp)
         )
+        vm.owns_port = True
         return self._boot(vm, interfaces, image)
 
     def run_vm_command(self, words: Sequence[str]) -> Vm:
@@ -421,8 +439,7 @@ class Cloud(LabSite):
         self._check_machine_name(name)
         switch = self.switch_with(port.name)
         own_mac, addresses = addresses_of(port)
-        stated = prefix_lengths_of(port)
-        interfaces = [f"{each}/{stated.get(each, switch.subnet_of(each).prefixlen)}" for each in addresses]
+        interfaces = interfaces_of(port, switch)
         if address:
             addresses = (parse_address(address.partition("/")[0]),)
             subnet = parse_subnet(address, strict=False) if "/" in address else switch.subnet_of(addresses[0])
@@ -442,9 +459,7 @@ class Cloud(LabSite):
                     f"port {port.name} is nested in the VM {parent.name}, which is on {parent.host}; leave the host out"
                 )
             return parent.host
-        requested = [
-            self.host_of_chassis(chassis) for chassis in port.options.get("requested-chassis", "").split(",") if chassis
-        ]
+        requested = self.requested_hosts(port)
         if not requested:
             return self._choose_host(host)
         host = host or requested[0]
@@ -455,9 +470,13 @@ class Cloud(LabSite):
             raise Mistake(f"port {port.name} can be bound only on {' or '.join(requested)}; {remedy}")
         return self._choose_host(host)
 
+    def requested_hosts(self, port: nb.LogicalSwitchPort) -> list[str]:
+        """The hosts that a port's `requested-chassis` names. During a migration, the second one is the target."""
+        return [self.host_of_chassis(name) for name in port.options.get("requested-chassis", "").split(",") if name]
+
     def _parent_of(self, port: nb.LogicalSwitchPort) -> Vm:
         for vm in self.vms.values():
-            if vm.port == port.parent_name:
+            if vm.port == port.parent_name and vm.is_running:
                 return vm
         raise Mistake(f"port {port.name} is nested in port {port.parent_name}; start a VM on that port first")
 
@@ -467,10 +486,14 @@ class Cloud(LabSite):
         DHCP replaces the IPv4 `interfaces`.
         """
         static = [interface for interface in interfaces if ":" in interface or not vm.uses_dhcp]
+        lines = self._device_for(vm, self.find_port(vm.port))
         self.add_namespace(vm.host, vm.namespace, image)
-        for line in self._device_for(vm, self.find_port(vm.port)):
+        for line in lines:
             self.must(vm.host, line)
         self._configure(vm.host, vm.device, vm.mac, static)
+        vm.interfaces = tuple(interfaces)
+        vm.image = image
+        vm.is_running = True
         self.vms[vm.name] = vm
         if vm.uses_dhcp:
             self._obtain_lease(vm)
@@ -594,7 +617,7 @@ class Cloud(LabSite):
         )
         if is_first:
             for vm in self.vms.values():
-                if vm.switch == switch and vm.is_routed_by_lab:
+                if vm.switch == switch and vm.is_routed_by_lab and vm.is_running:
                     self._route(vm)
 
     def _outside(self, router: str, address: str) -> LabSwitch:
@@ -617,7 +640,8 @@ class Cloud(LabSite):
         its switches.
         """
         if not physical.uuid:
-            self.connect_outside(physical.with_length(physical.numbered(1))[0])
+            if OUTSIDE not in self.shells():
+                self.connect_outside(physical.with_length(physical.numbered(1))[0])
             self._add_switch(physical, "--", "lsp-add-localnet-port", OUTSIDE, f"{OUTSIDE}-wire", OUTSIDE)
         self._connect(router, physical, (own,))
         self.nbctl("lrp-set-gateway-chassis", f"{router}-{OUTSIDE}", gateway)
@@ -629,10 +653,65 @@ class Cloud(LabSite):
         """Connect every node to the physical network `outside` through a bridge br-ex, and add an external machine with
         `address` to that network.
         """
-        self.machine(OUTSIDE)
-        self.lan(OUTSIDE, (OUTSIDE, "eth0"), *((node, "eth1") for node in self.addresses))
-        self.must(OUTSIDE, f"ip addr add {address} dev eth0")
-        settings = self.bridge_settings and f" -- set bridge br-ex {self.bridge_settings}"
-        for node in self.addresses:
-            self.must(node, f"ovs-vsctl add-br br-ex{settings} -- add-port br-ex eth1")
-            self.must(node, f"ovs-vsctl set open_vswitch . external_ids:ovn-bridge-mappings={OUTSIDE}:br-ex")
+        self.physical_network(OUTSIDE, router=address)
+
+    def physical_network(self, name: str, *hosts: str, router: str = "") -> None:
+        """Add a physical network, to which a `localnet` port can refer by this name.
+
+        The hosts, by default all, get a NIC on it and a bridge that they map to the name. With a `router` address such
+        as 172.24.4.1/24, a machine that has the network's name and this address is connected too.
+        """
+        if not SHORT_NAME.fullmatch(name):
+            raise Mistake(f'"{name}" cannot be a name here; use up to 13 letters, digits, "-" and "_"')
+        for host in hosts:
+            self.check_host(host)
+        mappings = {host: self.bridge_mappings(host) for host in hosts or self.addresses}
+        if any(name in mapped for mapped in mappings.values()) or (router and name in (*self.vms, *self.shells())):
+            raise Mistake(f"{name} exists already; choose another name")
+        numbers = {
+            host: next(number for number in count(1) if _provider_bridge(number) not in mapped.values())
+            for host, mapped in mappings.items()
+        }
+        ends = [(host, f"eth{number}") for host, number in numbers.items()]
+        if router:
+            if "/" not in router:
+                raise Mistake(f"{router} needs a prefix length, as in 172.24.4.1/24")
+            parse_subnet(router, strict=False)
+            self._physical_routers[name] = parse_address(router.partition("/")[0])
+            self.machine(name)
+            ends.insert(0, (name, "eth0"))
+        self.lan(name, *ends)
+        if router:
+            self.must(name, f"ip addr add {router} dev eth0")
+        for host, number in numbers.items():
+            bridge = _provider_bridge(number)
+            settings = self.bridge_settings and f" -- set bridge {bridge} {self.bridge_settings}"
+            self.must(host, f"ovs-vsctl add-br {bridge}{settings} -- add-port {bridge} eth{number}")
+            pairs = (mappings[host] | {name: bridge}).items()
+            self.configure_host(host, {"ovn-bridge-mappings": ",".join(map(":".join, pairs))})
+
+    def configure_host(self, host: str, external_ids: Mapping[str, str]) -> None:
+        """Set keys in the `external_ids` of a host's switch, from which ovn-controller reads its settings."""
+        self.check_host(host)
+        columns = [f"external_ids:{_quoted(key)}={_quoted(value)}" for key, value in external_ids.items()]
+        if columns:
+            self.must(host, shlex.join(["ovs-vsctl", "set", "open_vswitch", ".", *columns]))
+
+    def host_setting(self, host: str, key: str) -> str:
+        """A value of the `external_ids` of a host's switch; empty if it is not set."""
+        text = self.must(host, f"ovs-vsctl --if-exists get open_vswitch . external_ids:{key}").strip()
+        return str(json.loads(text)) if text.startswith('"') else text
+
+    def bridge_mappings(self, host: str) -> dict[str, str]:
+        """The bridge of each physical network that a host reaches."""
+        pairs = (pair.partition(":") for pair in self.host_setting(host, "ovn-bridge-mappings").split(","))
+        return {network: bridge for network, _, bridge in pairs if bridge}
+
+
+def _provider_bridge(number: int) -> str:
+    return "br-ex" if number == 1 else f"br-ex{number}"
+
+
+def _quoted(text: str) -> str:
+    """A key or value in the syntax of `ovs-vsctl`."""
+    return text if re.fullmatch(r"[\w.-]+", text, re.ASCII) else json.dumps(text, ensure_ascii=False)

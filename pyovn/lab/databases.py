@@ -24,7 +24,9 @@ from pyovn.ovsdb.storage.database_file import create_file
 
 _PASSIVE = re.compile(r"p(?:tcp|ssl):([0-9]{0,5})(?::|$)")
 PATIENCE_S = 60.0
-"""How long a command-line tool waits for the server's reply, in simulated seconds."""
+"""How long a command-line tool without `--timeout` waits for the server's reply, in simulated seconds."""
+LONGEST_WAIT_S = 86400.0
+"""The limit of every wait that a user asks for, because simulating the time takes CPU time."""
 
 PLACES = {
     "Open_vSwitch": ("/etc/openvswitch/conf.db", "db.sock", "Open_vSwitch,manager_options"),
@@ -104,9 +106,9 @@ class Databases(LabDaemon[DatabaseServer]):
                 return name
         return None
 
-    def connect(self, peer: str) -> LabClient:
+    def connect(self, peer: str, timeout_s: float = 0) -> LabClient:
         """Open a JSON-RPC session for a command-line tool."""
-        return LabClient(self, peer)
+        return LabClient(self, peer, timeout_s)
 
 
 class Session:
@@ -148,11 +150,12 @@ class Session:
 class LabClient(Session):
     """A command-line tool's JSON-RPC session with a database server.
 
-    Simulated time passes while it waits for a reply.
+    Simulated time passes while it waits for a reply, until `timeout_s` after its start if that is not 0.
     """
 
-    def __init__(self, databases: Databases, peer: str) -> None:
+    def __init__(self, databases: Databases, peer: str, timeout_s: float = 0) -> None:
         super().__init__(databases, peer)
+        self._deadline = databases.world.now + min(timeout_s, LONGEST_WAIT_S) if timeout_s else None
         self._databases = databases
         self._framer = Framer()
         self._next_id = 0
@@ -188,7 +191,7 @@ class LabClient(Session):
     def answer(self, ident: int, /) -> Any:
         """Wait for the result of a request."""
         world = self._databases.world
-        world.run_until(lambda: ident in self._replies or not self.is_open, world.now + PATIENCE_S)
+        world.run_until(lambda: ident in self._replies or not self.is_open, self._end_of_wait())
         if ident not in self._replies:
             raise TimedOut
         reply = self._replies.pop(ident)
@@ -199,13 +202,16 @@ class LabClient(Session):
     def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
         """Let time pass until the server has sent a notification, or for `seconds`."""
         world = self._databases.world
-        received = world.run_until(
-            lambda: bool(self.notifications), world.now + (PATIENCE_S if seconds is None else seconds)
-        )
+        end = self._end_of_wait() if seconds is None else world.now + seconds
+        received = world.run_until(lambda: bool(self.notifications), end)
         if seconds is None and not received:
             raise TimedOut
         taken, self.notifications = self.notifications, []
         return taken
+
+    def _end_of_wait(self) -> float:
+        now = self._databases.world.now
+        return now + PATIENCE_S if self._deadline is None else max(now, self._deadline)
 
     def _send(self, message: dict[str, Any]) -> None:
         self.say(json.dumps(message).encode())

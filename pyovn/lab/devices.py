@@ -43,11 +43,24 @@ class Devices:
         guest = self.guests[key] = Guest(name, mac or physical_mac(self.host, key), self.world, far, host=self.host)
         guest.index = index
         guest.namespace = namespace
+        self._connect_stack(guest)
+        return guest
+
+    def take_out(self, guest: Guest) -> None:
+        """Remove a device that goes on running on another host."""
+        del self.guests[next(key for key, each in self.guests.items() if each is guest)]
+
+    def take_in(self, guest: Guest) -> None:
+        """Add a device of another host, with its addresses and connections."""
+        guest.index = next(self._indices)
+        self.guests[f"{guest.name}#{guest.index}" if guest.name in self.guests else guest.name] = guest
+        self._connect_stack(guest)
+
+    def _connect_stack(self, guest: Guest) -> None:
         guest.stack.send_elsewhere, guest.stack.pass_on = (
             partial(self._send_elsewhere, guest),
             partial(self._pass_on, guest),
         )
-        return guest
 
     def plug(self, name: str, lan: Lan) -> Guest:
         """Add a device on a physical network, and set it up."""
@@ -60,6 +73,8 @@ class Devices:
 
     def remove(self, device: Device) -> None:
         """Remove a device, and its peer if it is one end of a veth pair."""
+        for lower in self.guests.values():
+            lower.vlans = {vlan: upper for vlan, upper in lower.vlans.items() if upper is not device}
         for key, guest in list(self.guests.items()):
             if guest in (device, device.peer):
                 self.release(guest)

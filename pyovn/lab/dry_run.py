@@ -6,14 +6,14 @@ Only the builders' `ovn-nbctl` commands take effect, on a database in memory, be
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import cache
 from io import StringIO
 from typing import Any
 
 from pyovn.cli import nbctl
 from pyovn.cli.ctl import session
-from pyovn.lab.cloud import Cloud
+from pyovn.lab.compute import Compute
 from pyovn.lab.files import FileError
 from pyovn.lab.link import Link, change
 from pyovn.lab.mistake import Failed
@@ -50,7 +50,7 @@ def _schema_json() -> Any:
     return schema_of(nb).to_json()
 
 
-class DryRun(Cloud):
+class DryRun(Compute):
     """A `Cloud` that records command lines instead of running them. `LabSite` documents the methods."""
 
     def __init__(self) -> None:
@@ -58,6 +58,7 @@ class DryRun(Cloud):
         self.lines: list[tuple[str, str]] = []
         """The recorded command lines, as (host, line)."""
         self._machines: list[str] = []
+        self._settings: dict[str, dict[str, str]] = {}
         self._northbound = Database(schema_of(nb), tables_of(nb), uuid_source("dry run"))
 
     def northbound(self) -> Database:
@@ -102,6 +103,23 @@ class DryRun(Cloud):
         self.vms[request.name] = Vm(self, request.name, host, self.switch_with(""), "")
         return self.vms[request.name]
 
+    def run_vm_action(self, action: str, words: Sequence[str]) -> str:
+        """Only note the command, because the VMs have no ports."""
+        self.lines.append((self.hosts()[0], shlex.join([action, *words])))
+        if action == "remove" and words:
+            self.vms.pop(words[0], None)
+        return ""
+
+    def obstacle_on(self, host: str) -> str:
+        return ""
+
+    def configure_host(self, host: str, external_ids: Mapping[str, str]) -> None:
+        super().configure_host(host, external_ids)
+        self._settings.setdefault(host, {}).update(external_ids)
+
+    def host_setting(self, host: str, key: str) -> str:
+        return self._settings.get(host, {}).get(key, "")
+
     def cable(self, name: str, *settings: str) -> Link:
         if not self.has(name):
             self.check_host(name)
@@ -110,4 +128,4 @@ class DryRun(Cloud):
     def _nothing(self, *arguments: object, **keywords: object) -> None:
         """Does nothing, because this step needs no command line."""
 
-    lan = wait = stop = start = share_databases = _nothing
+    lan = wait = _stop_host = _start_host = _check_movable = _hand_over = share_databases = _nothing

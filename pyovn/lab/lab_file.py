@@ -23,10 +23,19 @@ def load(topology: str | Path) -> Network:
     that ends in `.lab`. Raises `Mistake` if the file is invalid.
     """
     if is_saved_lab(str(topology)):
-        from pyovn.lab.saved.file import decode
-
-        return resume(decode(Path(topology).read_bytes()))
+        return resume(read_saved(topology))
     return topology_file.load(topology)
+
+
+def read_saved(path: str | Path) -> SavedLab:
+    """Read a saved lab, and check that it is whole. Raises `Mistake` or `OSError`."""
+    from pyovn.lab.saved.damage import check
+    from pyovn.lab.saved.file import read
+
+    with Path(path).open("rb") as file:
+        lab = read(file)
+    check(lab)
+    return lab
 
 
 def is_saved_lab(path: str) -> bool:
@@ -62,9 +71,11 @@ def saved(network: Network, topology: dict[str, Any] | None = None) -> tuple[byt
     from pyovn.lab.saved.saving import describe_network, not_kept
 
     with network.lock:
-        network.sync()
+        network.catch_up()
         lab = describe_network(network)
         lab.topology = topology
+        restarted_servers = set()
         if isinstance(network, CloudCopy):
             lab.copy = describe_copy(network)
-        return encode(lab), not_kept(network)
+            restarted_servers = network.backend_servers()
+        return encode(lab), not_kept(network, restarted_servers)

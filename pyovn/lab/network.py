@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager
+from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
+from pyovn.lab.catching_up import CatchingUp, obstacle_of
 from pyovn.lab.central import Central
-from pyovn.lab.cloud import Cloud
+from pyovn.lab.compute import Compute
 from pyovn.lab.frames import CapturedFrames
 from pyovn.lab.guest import Guest
 from pyovn.lab.guest.routing import FROM_LAB
@@ -18,14 +19,16 @@ from pyovn.lab.machine import Machine
 from pyovn.lab.mistake import Mistake, NoCentralNode
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.programs import ovn_tools
+from pyovn.lab.site import locked
 from pyovn.lab.switches import LabSwitch, rows_of
 from pyovn.lab.underlay import UPLINK, Underlay
 from pyovn.lab.unix.shell import Outcome
 from pyovn.lab.vm import Vm
+from pyovn.lab.vm_state import check_movable, discard, forget_connections, hand_over
 from pyovn.lab.world import World
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table
-from pyovn.schemas import sb
+from pyovn.schemas import nb, sb
 
 if TYPE_CHECKING:
     from pyovn.lab.real.lab_sockets import Sockets
@@ -36,7 +39,7 @@ ELECTION_S = 6.0
 """The time in which BFD sessions come up, and a gateway port reaches its preferred host."""
 
 
-class Network(Cloud):
+class Network(Compute):
     """A simulated network: nodes connected by an underlay, which share one simulated clock."""
 
     _route_settings = f" proto {FROM_LAB}"
@@ -49,11 +52,29 @@ class Network(Cloud):
         self.machines: dict[str, Machine] = {}
         """Machines outside the overlay."""
         self.lans: dict[str, Lan] = {}
+        self._catching_up = CatchingUp(self.world)
+        self._clock_offset_s = 0.0
 
     @property
     def now(self) -> float:
         """The simulated seconds since the network was created."""
         return self.world.now
+
+    @property
+    def time_of_day(self) -> float:
+        """The Unix time of the hosts' wall clocks, unless `date` has set one of them.
+
+        Assigning to it moves all these clocks by the same amount, as NTP does. Timers are not affected.
+        """
+        return self.now + self._clock_offset_s
+
+    @time_of_day.setter
+    def time_of_day(self, seconds: float) -> None:
+        with self.lock:
+            step_s = seconds - self.time_of_day
+            self._clock_offset_s += step_s
+            for machine in (*self.nodes.values(), *self.machines.values()):
+                machine.shell.clock_offset_s += step_s
 
     def node(
         self, name: str, address: str, *, central: bool = False, shared: bool = False, uplink: str = UPLINK
@@ -64,6 +85,7 @@ class Network(Cloud):
         also serves the interconnection databases. `uplink` names the underlay device, which gets `address`.
         """
         node = self.nodes[name] = Node(name, address, self.underlay, uplink=uplink)
+        node.shell.clock_offset_s = self._clock_offset_s
         if central:
             node.central = Central(node, shared=shared)
         self.addresses[name] = address
@@ -76,6 +98,7 @@ class Network(Cloud):
     def machine(self, name: str) -> Machine:
         """Add a machine outside the overlay."""
         machine = self.machines[name] = Machine(name, self.world)
+        machine.shell.clock_offset_s = self._clock_offset_s
         return machine
 
     def lan(self, name: str, *ends: tuple[str, str]) -> Lan:
@@ -92,7 +115,12 @@ class Network(Cloud):
     def sh(self, host: str, line: str) -> Outcome:
         """Run a command line on a host, or in a VM."""
         if host not in self.nodes:
-            host = self.find(host).name
+            machine = self.find(host)
+            if machine.host in self.stopped:
+                return Outcome(err=f"host {machine.host} is off\n", status=1)
+            if not machine.is_running:
+                return Outcome(err=f"{machine.name} is stopped\n", status=1)
+            host = machine.name
             self.prepare(host, line)
         host, line = self.where(host, line)
         if host in self.nodes and not self.nodes[host].running:
@@ -109,6 +137,36 @@ class Network(Cloud):
         with self.lock:
             self.world.run(seconds)
 
+    @locked
+    def catch_up(self) -> None:
+        """Wait until the hosts that can answer have applied the latest change. This writes no row."""
+        with self._waiting():
+            self._catching_up.wait(self.nodes.values())
+
+    @contextmanager
+    def _waiting(self) -> Iterator[None]:
+        """Add the duration of the block to `waited_s`, once even if such blocks are nested."""
+        began = self.now
+        waited_s = self.waited_s
+        try:
+            yield
+        finally:
+            self.waited_s = waited_s + self.now - began
+
+    @locked
+    def sync(self) -> bool:
+        """Increment `nb_cfg`, and wait for the hosts that can answer. Returns whether every host has confirmed it."""
+        self.catch_up()
+        central = self.nodes[self.hosts()[0]].central
+        if central is None or not central.databases.is_responsive:
+            return False
+        rows = rows_of(central.nb, nb.NBGlobal)
+        goal = max((row.nb_cfg for row in rows.values()), default=0) + 1
+        if self.sh(self.hosts()[0], f"ovn-nbctl set NB_Global . nb_cfg={goal}").status:
+            return False
+        self.catch_up()
+        return all(min(row.sb_cfg, row.hv_cfg) >= goal for row in rows.values())
+
     def hosts(self) -> Sequence[str]:
         """The nodes' names, the central one first."""
         return sorted(self.nodes, key=lambda name: self.nodes[name].central is None)
@@ -117,25 +175,55 @@ class Network(Cloud):
         """The names of all hosts and physical machines."""
         return [*self.hosts(), *self.machines]
 
-    def stop(self, host: str, daemon: str = "") -> None:
-        """Stop a node as by a power cut, or kill one of its daemons."""
-        self._change(host, daemon, Node.stop)
-
-    def start(self, host: str, daemon: str = "") -> None:
-        """Start a stopped node, or one of its daemons, again."""
-        self._change(host, daemon, Node.start)
-
-    def _change(self, host: str, daemon: str, act: Callable[[Node, str], None]) -> None:
+    @locked
+    def _stop_host(self, host: str, daemon: str) -> None:
         self.check_host(host)
-        with self.lock:
-            act(self.nodes[host], daemon)
+        node = self.nodes[host]
+        node.stop(daemon)
+        self._note_stopped()
+        if not daemon:
+            for vm in self.vms_on(host):
+                forget_connections(node, vm.namespace)
+
+    @locked
+    def _start_host(self, host: str, daemon: str) -> None:
+        self.check_host(host)
+        node = self.nodes[host]
+        node.start(daemon)
+        self._note_stopped()
+        if not daemon:
+            # ovn-controller would claim or release ports by the interfaces that the host had before.
+            was_frozen = node.ovn_controller.process.loop.is_frozen
+            node.ovn_controller.freeze()
+            self._update_interfaces(host)
+            node.ovn_controller.freeze(frozen=was_frozen)
+
+    def _note_stopped(self) -> None:
         self.stopped = {name for name, node in self.nodes.items() if not node.running}
+
+    def obstacle_on(self, host: str) -> str:
+        return obstacle_of(self.nodes[host]) if host in self.nodes else ""
+
+    def host_setting(self, host: str, key: str) -> str:
+        self.check_host(host)
+        return self.nodes[host].ovn_controller.settings.get(key, "")
+
+    def _discard(self, host: str, namespace: str) -> None:
+        discard(self.nodes[host], namespace)
+        super()._discard(host, namespace)
+
+    def _check_movable(self, vms: Sequence[Vm]) -> None:
+        check_movable(self.nodes[vms[0].host], vms)
+
+    def _hand_over(self, vms: Sequence[Vm]) -> None:
+        hand_over(vms, self.nodes[vms[0].host], self.nodes[vms[0].target])
 
     def device(self, name: str) -> Guest:
         """The device of a VM or a physical machine, or that of a node in the underlay."""
         machine = self.find(name)
         if name in self.nodes:
             return self.nodes[name].uplink
+        self.check_running(machine)
         devices = self.host(machine.host).devices
         for device in (devices.find(machine.device, machine.namespace), *devices.within(machine.namespace)):
             if device is not None:
@@ -155,7 +243,8 @@ class Network(Cloud):
         return machine
 
     def _obtain_lease(self, vm: Vm) -> None:
-        super()._obtain_lease(vm)
+        with self._waiting():
+            super()._obtain_lease(vm)
         # A relayed DHCP server may give an address that the port does not list.
         leased = vm.guest.dhcp.address
         if leased is not None and leased.ip not in vm.addresses:
@@ -180,6 +269,10 @@ class Network(Cloud):
     def settle(self) -> None:
         """Wait until hosts that have just started have their flows, and their gateways are elected."""
         self.sync()
+        self.await_elections()
+
+    def await_elections(self) -> None:
+        """Wait until BFD has found the gateways that work, if any router has several."""
         if any(len(group.ha_chassis) > 1 for group in rows_of(self.southbound(), sb.HAChassisGroup).values()):
             self.wait(ELECTION_S)
             self.sync()
@@ -245,4 +338,5 @@ class Network(Cloud):
             self.vms[name] = Vm(
                 self, name, node, switch, guest.mac, addresses, port=port, device=name, is_routed_by_lab=False
             )
+            self.vms[name].interfaces = (address,)
         return guest

@@ -235,7 +235,11 @@ class Node(Machine):
 
     def connect(self, target: Target) -> LabClient:
         """Open a database session for a command-line tool."""
-        return self.reach(target.remotes).connect(target.remotes)
+        return self.reach(target.remotes).connect(target.remotes, self.time_limit(target.timeout_s))
+
+    def time_limit(self, timeout_s: float) -> float:
+        """The shorter of a tool's `--timeout` and the limit of timeout(1); 0 if it has neither."""
+        return min(filter(None, (timeout_s, self.shell.jobs.limit_s)), default=0)
 
     def receive_datagram(self, remote: int, local: int, port: int, payload: bytes) -> None:
         """Pass a tunnel datagram from the underlay to this node's ovs-vswitchd."""

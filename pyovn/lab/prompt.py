@@ -14,6 +14,8 @@ from typing import Any
 from pyovn.core.listing import some_of
 from pyovn.lab import vm_command
 from pyovn.lab.cloud import Cloud, listed
+from pyovn.lab.compute import Compute
+from pyovn.lab.databases import LONGEST_WAIT_S
 from pyovn.lab.files import FileError
 from pyovn.lab.lab_file import SUFFIX as SAVED_SUFFIX
 from pyovn.lab.lab_file import saved
@@ -28,9 +30,12 @@ from pyovn.lab.unix.shell import NO_SUCH_PROGRAM, Outcome
 from pyovn.lab.vm import Pinged, Vm
 
 STARTING_S = 1.0
-"""The seconds that the prompt waits for an iperf3 server or a tcpdump to start."""
+"""The seconds that the prompt waits for a real iperf3 server or tcpdump to start."""
+NOTICEABLE_S = 0.1
 MAX_REASONS = 5
 IPERF_PORT = 5299
+LATER_COMMANDS = ("remove", "migrate", "drain")
+"""Earlier releases allowed these names for VMs. Such a VM hides the command."""
 
 
 @dataclass(slots=True)
@@ -44,7 +49,16 @@ class Watched:
     pid: str
     reading: str
     """The command line that prints the file."""
+    file: str = ""
     shown: int = 0
+
+    def end(self, cloud: Cloud) -> None:
+        if not isinstance(cloud, Network):
+            cloud.sh(self.host, f"kill {self.pid}")
+            return
+        # The job of a simulated VM migrates with it, and gets another process id there.
+        for host in cloud.shells():
+            cloud.sh(host, f"pkill -f {self.file}")
 
 
 def _no_files(name: str, data: bytes) -> None:
@@ -55,7 +69,7 @@ def _no_files(name: str, data: bytes) -> None:
 class Prompt:
     """The interactive prompt of one network, with its history and running captures."""
 
-    cloud: Cloud
+    cloud: Compute
     topology: Topology | None
     """The topology file from which the network was built; None for a copy of a cloud."""
     write_file: Callable[[str, bytes], None] = _no_files
@@ -81,11 +95,15 @@ class Prompt:
         first, rest = [*line.split(None, 1), "", ""][:2]
         if not first or first.startswith("#"):
             return Outcome()
+        waited_before_s = self.cloud.waited_s
         try:
             outcome = self._dispatch(first, rest.strip())
         except (Mistake, Failed) as error:
             outcome = Outcome(err=f"{str(error).strip()}\n", status=1)
         notes = "".join(f"note: {note}\n" for note in self.cloud.take_notes())
+        waited_s = self.cloud.waited_s - waited_before_s
+        if waited_s >= NOTICEABLE_S:
+            notes += f"note: {waited_s:.1f} s have passed while the lab waited for hosts and VMs\n"
         return Outcome(err=notes) + outcome + Outcome("".join(self._captured()), status=outcome.status)
 
     def complete(self, line: str) -> list[str]:
@@ -109,7 +127,7 @@ class Prompt:
     def _run_on(self, name: str, command: str) -> Outcome:
         if not command:
             raise Mistake(f"{name}: a command is required, for example `{name} ip addr`")
-        self.cloud.sync()
+        self.cloud.catch_up()
         if (test := re.fullmatch(r"iperf3? +(\S+)(.*)", command)) and self.cloud.has(test[1]):
             return self._iperf(name, test[1], test[2])
         command = with_addresses(self.cloud, command)
@@ -145,7 +163,7 @@ class Prompt:
     def _iperf(self, client: str, server: str, options: str) -> Outcome:
         pid = self.cloud.must(server, f"iperf3 -s -p {IPERF_PORT} > /dev/null 2>&1 & echo $!").strip()
         try:
-            self.cloud.wait(STARTING_S)
+            _await_start(self.cloud)
             return self._run_on(client, f"iperf3 -c {server} -p {IPERF_PORT}{options or ' -t 3'}")
         finally:
             self.cloud.sh(server, f"kill {pid}")
@@ -155,6 +173,10 @@ class Prompt:
             lines = self.cloud.sh(capture.host, capture.reading).out.splitlines()[capture.shown :]
             capture.shown += len(lines)
             yield from (f"[{name}] {line}\n" for line in lines)
+
+
+def _await_start(cloud: Cloud) -> None:
+    cloud.wait(0 if isinstance(cloud, Network) else STARTING_S)
 
 
 def _words(text: str) -> list[str]:
@@ -174,7 +196,7 @@ def show(prompt: Prompt, words: list[str]) -> Outcome:
     dormant = cloud.dormant_vms()
     lines = []
     for host in (name for name in cloud.names() if cloud.is_host(name)):
-        names = [f"{vm.name} ({vm.address or vm.mac})" for vm in cloud.vms.values() if vm.host == host]
+        names = [_vm_text(vm) for vm in cloud.vms.values() if vm.host == host]
         waiting = [name for name, its_host, _ in dormant if its_host == host]
         lines.append(f"host {host}{_state_of(cloud, host)}: {_vms_text(names, waiting)}")
     for name in cloud.shells():
@@ -192,6 +214,13 @@ def show(prompt: Prompt, words: list[str]) -> Outcome:
     return _printed(lines)
 
 
+def _vm_text(vm: Vm) -> str:
+    if not vm.is_running:
+        return f"{vm.name} (stopped)"
+    migration = f", migrating to {vm.target}" if vm.target else ""
+    return f"{vm.name} ({vm.address or vm.mac}{migration})"
+
+
 def _state_of(cloud: Cloud, host: str) -> str:
     if host in cloud.stopped:
         return " (off)"
@@ -207,7 +236,7 @@ def _vms_text(started: list[str], dormant: list[str]) -> str:
 
 def add_vm(prompt: Prompt, words: list[str]) -> Outcome:
     """Start a VM on an existing port, or on a new port of a switch."""
-    if words and words[0] in COMMANDS:
+    if words and words[0] in COMMANDS and words[0] not in LATER_COMMANDS:
         raise Mistake(f"{words[0]} is a command of the prompt; choose another name")
     vm = prompt.cloud.run_vm_command(words)
     prompt.typed.append(" ".join(["vm", *words]))
@@ -219,13 +248,13 @@ def ping_all(prompt: Prompt, words: list[str]) -> Outcome:
     """Ping every VM from every other, or only the named ones; prints a table of the results, and the reasons for the
     first failures.
     """
-    chosen = [prompt.cloud.find(name) for name in words] or prompt.cloud.vms.values()
+    chosen = [prompt.cloud.find(name) for name in words] or prompt.cloud.running_vms()
     vms = [vm for vm in chosen if vm.address]
     if not vms:
         raise Mistake(
             "there are no VMs with addresses" + ("; name some, and they start" if prompt.cloud.dormant_vms() else "")
         )
-    prompt.cloud.sync()
+    prompt.cloud.catch_up()
     pings = {(vm, other): _ping(prompt.cloud, vm, other) for vm in vms for other in vms if vm is not other}
     rows = [["", *(vm.name for vm in vms)]]
     cells = {pair: "yes" if ping else "no" for pair, ping in pings.items()}
@@ -244,7 +273,7 @@ def ping_all(prompt: Prompt, words: list[str]) -> Outcome:
 
 def _ping(cloud: Cloud, source: Vm, target: Vm) -> Pinged:
     """Ping a VM. Tenants may use the same addresses, so a reply counts only if the request has reached this very VM."""
-    if not isinstance(cloud, Network):
+    if not isinstance(cloud, Network) or not target.is_running:
         return source.ping(target, sync=False)
     with target.capture("icmp4.type == 8 || icmp6.type == 128") as requests:
         pinged = source.ping(target, sync=False)
@@ -257,7 +286,7 @@ def on_central_node(command: str) -> Callable[[Prompt, list[str]], Outcome]:
     """A prompt command that runs `pyovn COMMAND` on the central node."""
 
     def run(prompt: Prompt, words: list[str]) -> Outcome:
-        prompt.cloud.sync()
+        prompt.cloud.catch_up()
         return prompt.cloud.sh(prompt.cloud.hosts()[0], shlex.join(["pyovn", command, *words]))
 
     return run
@@ -274,7 +303,7 @@ def why(prompt: Prompt, words: list[str]) -> Outcome:
     if "--probe" in words and cloud.has(sender) and cloud.find(sender).port:
         host = cloud.find(sender).host
     words = [cloud.word_for_why(word) for word in words]
-    cloud.sync()
+    cloud.catch_up()
     return cloud.sh(host, shlex.join(["pyovn", "why", *words]))
 
 
@@ -282,7 +311,7 @@ def show_map(prompt: Prompt, words: list[str]) -> Outcome:
     """Start to serve the network map, and print its URL."""
     if prompt.open_map is None:
         raise Mistake("this lab session cannot serve the map; `graph` draws the network")
-    prompt.cloud.sync()
+    prompt.cloud.catch_up()
     return Outcome(f"{prompt.open_map()}\n")
 
 
@@ -293,10 +322,11 @@ def tcpdump(prompt: Prompt, words: list[str]) -> Outcome:
     if name != "off" and not cloud.has(name):
         raise Mistake("name a VM or a host, as in `tcpdump vm1 icmp`; `tcpdump off` ends it")
     for ended in [prompt.captures.pop(each) for each in list(prompt.captures) if name in ("off", each)]:
-        cloud.sh(ended.host, f"kill {ended.pid}")
+        ended.end(cloud)
     if name == "off":
         return Outcome()
     machine = cloud.find(name)
+    cloud.check_running(machine)
     host = machine.host
     within = f"ip netns exec {machine.namespace} " if machine.namespace else ""
     device = machine.device
@@ -304,8 +334,8 @@ def tcpdump(prompt: Prompt, words: list[str]) -> Outcome:
     pid = cloud.must(
         host, f"{within}tcpdump -U --immediate-mode -Z root -i {device} -w {file} 2> /dev/null & echo $!"
     ).strip()
-    cloud.wait(STARTING_S)
-    capture = Watched(host, pid, shlex.join(["tcpdump", "-n", "-r", file, *rest]))
+    _await_start(cloud)
+    capture = Watched(host, pid, shlex.join(["tcpdump", "-n", "-r", file, *rest]), file)
     if (trial := cloud.sh(host, capture.reading)).status:
         cloud.sh(host, f"kill {pid}")
         return trial
@@ -333,7 +363,7 @@ def wait(prompt: Prompt, words: list[str]) -> Outcome:
     """Let simulated time pass."""
     try:
         (seconds,) = map(float, words)
-        if not 0 <= seconds <= 86400:
+        if not 0 <= seconds <= LONGEST_WAIT_S:
             raise ValueError
     except ValueError:
         raise Mistake("wait takes a number of seconds, at most a day") from None
@@ -344,25 +374,46 @@ def wait(prompt: Prompt, words: list[str]) -> Outcome:
 def _host_and_daemon(prompt: Prompt, words: list[str]) -> tuple[str, str]:
     hosts = [name for name in prompt.cloud.names() if prompt.cloud.is_host(name)]
     if not words or words[0] not in hosts or len(words) > 2:
-        raise Mistake(f"expected a host, optionally followed by one of its daemons; the hosts are {listed(hosts)}")
+        raise Mistake(
+            f"expected a host, optionally followed by one of its daemons, or a VM; the hosts are {listed(hosts)}"
+        )
     return words[0], words[1] if len(words) == 2 else ""
 
 
+def on_vms(action: str) -> Callable[[Prompt, list[str]], Outcome]:
+    """A prompt command that changes VMs. `save` writes it to the topology file."""
+
+    def run(prompt: Prompt, words: list[str]) -> Outcome:
+        report = prompt.cloud.run_vm_action(action, words)
+        prompt.typed.append(" ".join([action, *words]))
+        return Outcome(report)
+
+    return run
+
+
+def _names_vm(cloud: Cloud, words: list[str]) -> bool:
+    return len(words) == 1 and cloud.has(words[0]) and not cloud.is_host(words[0])
+
+
 def stop(prompt: Prompt, words: list[str]) -> Outcome:
-    """Stop a host or one of its daemons."""
+    """Stop a VM, a host or one of its daemons."""
+    if _names_vm(prompt.cloud, words):
+        return on_vms("stop")(prompt, words)
     prompt.cloud.stop(*_host_and_daemon(prompt, words))
     return Outcome()
 
 
 def start(prompt: Prompt, words: list[str]) -> Outcome:
-    """Start a stopped host or daemon."""
+    """Start a stopped VM, host or daemon."""
+    if _names_vm(prompt.cloud, words):
+        return on_vms("start")(prompt, words)
     prompt.cloud.start(*_host_and_daemon(prompt, words))
     return Outcome()
 
 
 def links(prompt: Prompt, words: list[str]) -> Outcome:
     """List the cables with their faults, or change the settings of one cable."""
-    names = [*prompt.cloud.hosts(), *prompt.cloud.vms]
+    names = [*prompt.cloud.hosts(), *(vm.name for vm in prompt.cloud.running_vms())]
     if words and not prompt.cloud.has(words[0]):
         raise Mistake(f"{words[0]}: no such cable; the names are {listed(prompt.cloud.names())}")
     cables = {name: prompt.cloud.cable(name, *words[1:]) for name in words[:1] or names}
@@ -424,7 +475,7 @@ def _topology_content(prompt: Prompt) -> dict[str, Any] | None:
         return None
     cloud = prompt.cloud
     cables = {}
-    for name in (*cloud.shells(), *cloud.vms):
+    for name in (*cloud.shells(), *(vm.name for vm in cloud.running_vms())):
         if cloud.find(name).host not in cloud.stopped and (state := describe(cloud.cable(name))) != "up":
             cables[name] = state.removeprefix("up ")
     content = {**prompt.topology.content, "commands": [*prompt.topology.commands, *prompt.typed], "cable": cables}
@@ -470,8 +521,15 @@ COMMANDS = {
     "links": PromptCommand(
         "[NAME SETTING...]", "the cables of hosts and VMs, and their faults: `links vm1 loss=5%`", links
     ),
-    "stop": PromptCommand("HOST [DAEMON]", "power a host off, or stop one of its daemons", stop),
-    "start": PromptCommand("HOST [DAEMON]", "start it again", start),
+    "stop": PromptCommand("VM|HOST [DAEMON]", "power a VM or host off, or stop one of a host's daemons", stop),
+    "start": PromptCommand("VM|HOST [DAEMON]", "start it again", start),
+    "remove": PromptCommand("VM", "stop a VM, and free its name", on_vms("remove")),
+    "migrate": PromptCommand(
+        "VM HOST [prepare]", "move a VM while it runs; `prepare` does only the first phase", on_vms("migrate")
+    ),
+    "drain": PromptCommand(
+        "HOST [HOST]", "migrate all VMs of a host to the others, or to the second host", on_vms("drain")
+    ),
     "wait": PromptCommand("SECONDS", "let time pass; in a simulated network that takes no time", wait),
     "copy": PromptCommand("HOST:FILE [FILE]", "copy a file out of the lab, such as a capture for Wireshark", copy),
     "save": PromptCommand("[FILE.lab|FILE.toml]", "save the whole lab, or write its topology and your commands", save),

@@ -73,7 +73,9 @@ def completions(cloud: Cloud, commands: Iterable[str], line: str) -> list[str]:
         case [name] if name in names:
             words = [*(tool for tool in TOOLS if not tool.endswith("6")), "ip", *(MAINS if cloud.is_host(name) else ())]
         case ["stop" | "start", *host]:
-            words = list(DAEMONS) if host else [name for name in names if cloud.is_host(name)]
+            words = list(DAEMONS) if host else [name for name in names if cloud.is_host(name) or name in cloud.vms]
+        case ["migrate", _] | ["drain", *_]:
+            words = [name for name in names if cloud.is_host(name)]
         case ["vm", _, *_]:
             words = [f"{key}=" for key in VM_KEYS]
         case ["links", _, *_]:

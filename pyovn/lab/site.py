@@ -47,6 +47,8 @@ class LabSite(ABC):
         """The underlay address of each node."""
         self.stopped: set[str] = set()
         """The nodes that are off."""
+        self.waited_s = 0.0
+        """The simulated time that has passed while the lab itself waited for hosts and VMs."""
         self.lock: AbstractContextManager[object] = RLock()
         """Held while simulated time advances, because another thread may be serving external OVSDB clients."""
 
@@ -129,6 +131,10 @@ class LabSite(ABC):
         Returns False if that takes longer than `SYNC_S`.
         """
         return self.sh(self.hosts()[0], f"ovn-nbctl --timeout={SYNC_S} --wait=hv sync").status == 0
+
+    def catch_up(self) -> None:
+        """Wait for pending changes before a command. Unlike `sync`, a simulated network writes no row for this."""
+        self.sync()
 
     def overlay(self) -> None:
         """Make the central node's southbound database listen on TCP, and join every node to it as a chassis."""

@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from msgspec import Struct, ValidationError, convert
 
 from pyovn.lab.addressing import parse_address, parse_subnet
-from pyovn.lab.cloud import Cloud
+from pyovn.lab.compute import VM_ACTIONS, Compute
 from pyovn.lab.dry_run import DryRun
 from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.names import OUTSIDE, SHORT_NAME
@@ -23,6 +23,7 @@ from pyovn.lab.topology_formats import KeyLines, TopologyFileError, parse
 SUFFIXES = (".toml", ".yaml", ".yml")
 IMAGE = re.compile(r"(?:\w[\w./:@-]*)?", re.ASCII)
 MAX_HOSTS = 250
+MAX_PHYSICAL_NETWORKS = 16
 MAX_PARTS = 1000
 """The maximum number of switches, of routers, and of VMs in a topology."""
 SMALL = """\
@@ -69,6 +70,19 @@ class VmPart(Struct, forbid_unknown_fields=True):
     image: str = ""
 
 
+class PhysicalPart(Struct, forbid_unknown_fields=True):
+    """A table `[physical.NAME]`."""
+
+    hosts: list[str] = []
+    router: str = ""
+
+
+class HostPart(Struct, forbid_unknown_fields=True):
+    """A table `[host.NAME]`."""
+
+    external_ids: dict[str, str | int | bool] = {}
+
+
 class Topology(Struct):
     """A validated topology file. `content` is the raw parsed data, from which `save` writes it again."""
 
@@ -80,10 +94,12 @@ class Topology(Struct):
     vms: dict[str, VmPart]
     cables: dict[str, str]
     commands: list[str]
+    physical_networks: dict[str, PhysicalPart] = {}
+    host_parts: dict[str, HostPart] = {}
 
 
 Progress = Callable[[str], None]
-Part = TypeVar("Part", SwitchPart, RouterPart, VmPart)
+Part = TypeVar("Part", SwitchPart, RouterPart, VmPart, PhysicalPart, HostPart)
 WORDS = {
     "`": "",
     "str": "text",
@@ -94,7 +110,13 @@ WORDS = {
     " | ": " or ",
 }
 """Replacements that turn msgspec's type names into plain words in error messages."""
-KINDS: dict[str, type[Struct]] = {"switch": SwitchPart, "router": RouterPart, "vm": VmPart}
+KINDS: dict[str, type[Struct]] = {
+    "switch": SwitchPart,
+    "router": RouterPart,
+    "vm": VmPart,
+    "physical": PhysicalPart,
+    "host": HostPart,
+}
 
 
 def load(topology: str | Path) -> Network:
@@ -132,6 +154,8 @@ def read(text: str) -> Topology:
         _parts(lines, content, "vm", VmPart),
         _typed(lines, ("cable",), content.get("cable", {}), dict[str, str]),
         _typed(lines, ("commands",), content.get("commands", []), list[str]),
+        _parts(lines, content, "physical", PhysicalPart),
+        _parts(lines, content, "host", HostPart),
     )
     _check_size(topology)
     build(topology, DryRun())
@@ -139,6 +163,9 @@ def read(text: str) -> Topology:
 
 
 def _check_size(topology: Topology) -> None:
+    with _at(topology.lines, "physical"):
+        if len(topology.physical_networks) > MAX_PHYSICAL_NETWORKS:
+            raise Mistake(f"a network has at most {MAX_PHYSICAL_NETWORKS} physical networks")
     vms = {*topology.vms, *(name for switch in topology.switches.values() for name in switch.vms)}
     for what, count in (("switches", len(topology.switches)), ("routers", len(topology.routers)), ("VMs", len(vms))):
         with _at(topology.lines, "router" if what == "routers" else "switch"):
@@ -162,6 +189,9 @@ def _hosts(lines: KeyLines, value: Any) -> list[str]:
 
 
 def _parts(lines: KeyLines, content: dict[str, Any], kind: str, form: type[Part]) -> dict[str, Part]:
+    if kind == "host" and not isinstance(content.get(kind, {}), dict):
+        with _at(lines, kind):
+            raise Mistake('"host" needs tables such as [host.node1]; did you mean hosts?')
     tables = _typed(lines, (kind,), content.get(kind, {}), dict[str, dict[str, Any]])
     for name, values in tables.items():
         _check_keys(lines, (kind, name), values, form.__struct_fields__)
@@ -193,7 +223,7 @@ def _typed(lines: KeyLines, path: tuple[str, ...], value: Any, form: Any) -> Any
             raise Mistake(f"{path[-1]}: {wanted}") from None
 
 
-def build(topology: Topology, cloud: Cloud, progress: Progress = lambda text: None) -> None:
+def build(topology: Topology, cloud: Compute, progress: Progress = lambda text: None) -> None:
     """Create the topology's hosts, switches, VMs and routers, run its commands, and set its cables."""
     lines = topology.lines
     for number, name in enumerate(topology.hosts, 1):
@@ -201,6 +231,12 @@ def build(topology: Topology, cloud: Cloud, progress: Progress = lambda text: No
         cloud.node(name, f"192.168.0.{number}", central=number == 1)
     progress("tunnels")
     cloud.overlay()
+    for name, physical in topology.physical_networks.items():
+        with _at(lines, "physical", name):
+            cloud.physical_network(name, *physical.hosts, router=physical.router)
+    for name, host in topology.host_parts.items():
+        with _at(lines, "host", name):
+            cloud.configure_host(name, {key: _setting_text(value) for key, value in host.external_ids.items()})
     for name, switch in topology.switches.items():
         with _at(lines, "switch", name, "subnet"):
             subnets = [
@@ -220,6 +256,9 @@ def build(topology: Topology, cloud: Cloud, progress: Progress = lambda text: No
             if name == "vm" and not cloud.has(name):
                 cloud.run_vm_command(command.split())
                 continue
+            if name in VM_ACTIONS and not cloud.has(name):
+                cloud.run_vm_action(name, command.split())
+                continue
             if not cloud.has(name):
                 raise Mistake(f'"{line}" does not begin with a host or VM; the hosts are {", ".join(cloud.hosts())}')
             cloud.sync()
@@ -230,7 +269,11 @@ def build(topology: Topology, cloud: Cloud, progress: Progress = lambda text: No
             cloud.cable(name, *settings.split())
 
 
-def _add_vms(topology: Topology, cloud: Cloud, progress: Progress) -> None:
+def _setting_text(value: str | int | bool) -> str:
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def _add_vms(topology: Topology, cloud: Compute, progress: Progress) -> None:
     """Add the VMs. Addresses given in the file are reserved before the others are allocated."""
     lines = topology.lines
     switches = _switch_of_each_vm(topology)

@@ -18,7 +18,7 @@ DEPTH = 3
 MAX_VALUES = 100_000
 _YAML = re.compile(r"(?:[ \t]*(?:#.*)?\n)*[ \t]*(?:%YAML |---|\{|- |[\w\"'-]+[ \t]*:)")
 _MERGE = "tag:yaml.org,2002:merge"
-_TABLES = (("switch",), ("router",), ("vm",))
+_TABLES = (("switch",), ("router",), ("vm",), ("physical",), ("host",))
 _HEADING = re.compile(r"\s*\[([^\]]+)\]")
 _KEY = re.compile(r"""\s*([\w."'-]+)\s*=""")
 
@@ -148,17 +148,21 @@ def _yaml_lines(table: Mapping[str, Any], indent: str) -> Iterator[str]:
             yield f"{indent}{key}:"
             yield from _yaml_lines(value, f"{indent}  ")
         else:
-            yield f"{indent}{key}: {_json(key, value)}".replace("\n]", "\n  ]")
+            yield f"{indent}{_key(key)}: {_json(key, value)}".replace("\n]", "\n  ]")
 
 
 def _toml_lines(table: Mapping[str, Any], path: tuple[str, ...]) -> Iterator[str]:
-    values = [f"{key} = {_json(key, value)}" for key, value in table.items() if not isinstance(value, dict)]
+    values = [f"{_key(key)} = {_json(key, value)}" for key, value in table.items() if not isinstance(value, dict)]
     if path and (values or not table):
         yield f"\n[{'.'.join(path)}]"
     yield from values
     for key, value in table.items():
         if isinstance(value, dict):
             yield from _toml_lines(value, (*path, key))
+
+
+def _key(key: str) -> str:
+    return key if re.fullmatch(r"[\w-]+", key, re.ASCII) else json.dumps(key, ensure_ascii=False)
 
 
 def _json(key: str, value: Any) -> str:

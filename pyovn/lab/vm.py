@@ -34,7 +34,7 @@ class VmSurroundings(Protocol):
 
     def sh(self, name: str, line: str, /) -> Outcome: ...
 
-    def sync(self) -> bool: ...
+    def catch_up(self) -> None: ...
 
     def why_not(self, source: str, destination: str, traffic: str, /) -> str: ...
 
@@ -74,7 +74,7 @@ class Exchanged:
 class Vm:
     """A VM in a network namespace of its host, or a physical machine.
 
-    Before sending, it waits until every host has applied the latest change.
+    Before sending, it waits until the hosts that can answer have applied the latest change.
     """
 
     cloud: VmSurroundings = field(repr=False)
@@ -90,6 +90,16 @@ class Vm:
     uses_dhcp: bool = field(default=False, repr=False)
     is_routed_by_lab: bool = field(default=True, repr=False)
     """Whether the lab gives it a default route when its switch gets a router."""
+    interfaces: tuple[str, ...] = field(default=(), repr=False)
+    """The addresses with which it boots, with their prefix lengths."""
+    image: str = field(default="", repr=False)
+    owns_port: bool = field(default=False, repr=False)
+    """Whether the lab has created the port for it, and deletes the port with it."""
+    is_running: bool = field(default=True, repr=False)
+    target: str = field(default="", repr=False)
+    """The host on which a migration has plugged a second interface; empty if no migration has begun."""
+    own_options: dict[str, str] | None = field(default=None, repr=False)
+    """The earlier values of the port's options, while the lab has changed them for a migration."""
 
     @property
     def namespace(self) -> str:
@@ -113,7 +123,7 @@ class Vm:
     def ping(self, to: Vm | str, count: int = 1, *, wait_s: float = 1.0, sync: bool = True) -> Pinged:
         """Ping a VM or an address; without `sync`, do not wait for the hosts to apply pending changes."""
         if sync:
-            self.cloud.sync()
+            self.cloud.catch_up()
         outcome = self.sh(f"ping -c {count} -W {wait_s:g} {quote(_address_of(to))}")
         counted = _COUNTED.search(outcome.out)
         if counted is None:
@@ -199,7 +209,7 @@ class Vm:
     @contextmanager
     def _acting(self) -> Iterator[Guest]:
         with self.cloud.lock:
-            self.cloud.sync()
+            self.cloud.catch_up()
             yield self.guest
 
     def _why(self, to: Vm | str, traffic: str, seen: str) -> str:

@@ -90,6 +90,18 @@ def test_switch_of_a_saved_lab_keeps_its_subnet_and_dhcp(tmp_path, release):
     assert str(net.vm("a", "red").guest.dhcp.address) == "10.0.0.2/25"
 
 
+def test_saved_lab_keeps_a_lease_a_stopped_vm_and_a_prepared_migration(tmp_path):
+    path = tmp_path / "vms.lab"
+    path.write_bytes(gzip.decompress((DATA / "vms-26.3.11.lab.gz").read_bytes()))
+    net = load(path)
+    a, b = net.vms.values()
+    assert net.find_port("b").dhcpv4_options is None
+    assert (a.is_running, b.target, str(b.guest.dhcp.address)) == (False, "node3", "10.0.1.3/24")
+    net.start("a")
+    net.migrate(b, "node3")
+    assert a.ping(b)
+
+
 @pytest.mark.parametrize("stored", RESTART["connections"], ids=["translated tcp", "udp over ipv6"])
 def test_conntrack_record_of_an_earlier_release_keeps_its_tuples_mark_and_label(stored):
     (found,) = unpack(pack([record.read_record(bytes.fromhex(stored["record"]), 0.0)]), 0.0)

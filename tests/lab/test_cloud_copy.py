@@ -141,3 +141,12 @@ def test_file_that_is_no_database_is_refused_in_one_line(tmp_path, capsys):
     (tmp_path / "nb.db").write_text("hello\n")
     assert main([f"--nb={tmp_path}/nb.db", "-c", "show"]) == 2
     assert capsys.readouterr().err.count("\n") == 1
+
+
+def test_copy_without_a_southbound_database_works_although_a_host_is_named_central(tmp_path):
+    cloud = load('hosts = 1\n[switch.web]\nsubnet = "10.0.1.0/24"\nvms = ["a", "b"]\n')
+    cloud.nbctl("lsp-set-options", "a", "requested-chassis=central")
+    (tmp_path / "nb.db").write_bytes(snapshot(cloud.northbound(), 0, "a copy"))
+    copy = copy_of(tmp_path / "nb.db")
+    assert copy.find("a").host == "central"
+    assert copy.find("a").ping("10.0.1.3")

@@ -114,3 +114,73 @@ def test_change_that_waits_for_a_stopped_northd_still_waits_after_resuming(promp
     run(resumed, "vm1 ping -c 1 vm2")
     run(resumed, "start node1 ovn-northd")
     assert resumed.run("vm1 ping -c 1 vm2").status == 1
+
+
+def changed(change):
+    def damage(text):
+        lab = json.loads(text)
+        change(lab, lab["machines"][0])
+        return json.dumps(lab)
+
+    return damage
+
+
+def cut_northbound(keep):
+    return changed(lambda lab, host: host["databases"].update(OVN_Northbound=keep(host["databases"]["OVN_Northbound"])))
+
+
+def test_files_with_damage_inside_are_refused(prompt, tmp_path):
+    path = tmp_path / "x.lab"
+    save(prompt.cloud, path)
+    text = path.read_text()
+    for damage, message in (
+        (cut_northbound(lambda database: database[:-40]), "cut off"),
+        (cut_northbound(lambda database: database[: database.rindex("OVSDB JSON")]), "cut off"),
+        (changed(lambda lab, host: host["databases"].pop("OVN_Northbound")), "lacks the database"),
+        (changed(lambda lab, host: lab.update(now=1e300)), "now"),
+        (changed(lambda lab, host: host.update(clock_offset_s=-1e18)), "clock_offset_s"),
+        (changed(lambda lab, host: lab["machines"].append(host)), "several machines"),
+        (changed(lambda lab, host: lab["machines"].extend([{"name": "m"}] * 3000)), "at most"),
+        (changed(lambda lab, host: host["devices"][-1].update(kind="veth")), "does not exist"),
+        (changed(lambda lab, host: lab["vms"][0].update(host="far")), "far"),
+    ):
+        path.write_text(damage(text))
+        with pytest.raises(Mistake, match=message):
+            load(path)
+    with path.open("wb") as file:
+        file.truncate(3 << 30)
+    with pytest.raises(Mistake, match="at most"):
+        load(path)
+
+
+def test_guest_keeps_its_lease_routes_and_neighbors_and_renews_on_time(prompt, tmp_path):
+    run(prompt, "vm1 ip route del default")
+    run(prompt, "vm1 ip route add 10.9.0.0/16 via 10.0.1.1 metric 7")
+    run(prompt, "vm1 ip neigh replace 10.0.1.9 lladdr 02:00:00:00:99:99 dev vm1 nud permanent")
+    run(prompt, "ovn-nbctl lsp-set-dhcpv4-options vm2")
+    run(prompt, "wait 1000")
+    assert run(prompt, "save x.lab").err == ""
+    resumed = load(tmp_path / "x.lab")
+    state = "ip -br addr; ip route; ip neigh | grep PERMANENT"
+    for seconds in (0, 3000):
+        for network in (prompt.cloud, resumed):
+            network.wait(seconds)
+        for name in ("vm1", "vm2"):
+            assert resumed.sh(name, state) == prompt.cloud.sh(name, state)
+    assert resumed.vms["vm1"].guest.address
+    assert resumed.vms["vm2"].guest.address is None
+
+
+def test_lab_loads_although_a_port_was_deleted_while_its_switch_was_stopped(prompt, tmp_path):
+    for line in ("stop node2 ovs-vswitchd", "node2 ovs-vsctl --no-wait del-port vm2", "save x.lab"):
+        run(prompt, line)
+    assert load(tmp_path / "x.lab").vms["vm2"].guest.address
+
+
+def test_save_names_flows_that_were_changed_by_hand_or_may_be_outdated(prompt, tmp_path):
+    run(prompt, "node1 ovs-ofctl del-flows br-int table=8")
+    run(prompt, "links node2 down")
+    assert save(prompt.cloud, tmp_path / "x.lab") == [
+        "the flows that were changed by hand in br-int on node1",
+        "the flows of node2, which may be outdated because it does not reach the southbound database",
+    ]

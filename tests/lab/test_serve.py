@@ -10,6 +10,7 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -236,3 +237,22 @@ def test_srcdir_has_schemas_and_programs_and_can_be_written_again(tmp_path, caps
         "controller/ovn-controller",
     ):
         assert os.access(tmp_path / program, os.X_OK)
+
+
+@pytest.mark.long
+def test_served_lab_has_the_real_date_and_tools_beside_it_leave_this_machine_alone(tmp_path):
+    (tmp_path / "net.toml").write_text(TOPOLOGY)
+    began = time.time()
+
+    def beside(line):
+        environment = {**os.environ, "PATH": f"{PYOVN.parent}:{os.environ['PATH']}"}
+        command = ["sh", "-c", f". lab/env; {line}"]
+        return subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True)
+
+    with detached(tmp_path / "lab", str(tmp_path / "net.toml")):
+        assert int(beside("ovn-sbctl get Chassis_Private node2 nb_cfg_timestamp").stdout) / 1000 > began
+        # No client is connected, so simulated time stands still.
+        eventually(lambda: int(beside("pyovn lab --at=lab -c 'node1 date +%s'").stdout) > began + 4)
+        assert beside("pyovn why a b").stdout.startswith("yes: ")
+        for words in ("doctor", "why --probe a b"):
+            assert f"-c 'node1 pyovn {words}'" in beside(f"pyovn {words}").stderr

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
 import socket
@@ -241,3 +242,11 @@ def test_name_of_a_host_stays_inside_the_directory(tmp_path):
 def test_network_without_a_central_node_is_refused():
     with pytest.raises(Mistake, match="no central node"), Network().sockets():
         pass
+
+
+def test_pid_file_stays_locked_after_this_process_has_read_it(ovn_sockets):
+    file = ovn_sockets.directory / "hosts/node1/ovs-vswitchd.pid"
+    pid = int(file.read_text())
+    with file.open() as opened, pytest.raises(BlockingIOError):
+        fcntl.lockf(opened, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    assert call(f"unix:{file.with_suffix(f'.{pid}.ctl')}", "version")["result"]

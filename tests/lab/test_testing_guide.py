@@ -37,6 +37,7 @@ def test_every_file_of_the_page_is_run_here():
     assert set(FILES) == {
         "tenants.py",
         "test_tenants.py",
+        "test_floating_ip.py",
         "test_with_unittest.py",
         "test_network.py",
         "own_hosts.py",
@@ -49,6 +50,7 @@ def test_every_file_of_the_page_is_run_here():
 def test_pytest_examples_pass(shell):
     play(lambda step: shell(step.command), PAGE, "Check the result")
     assert "3 passed" in shell("python -m pytest -q test_network.py")
+    assert "1 passed" in shell("python -m pytest -q test_floating_ip.py")
 
 
 @pytest.mark.long

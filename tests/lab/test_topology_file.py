@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.lab.topology_file import SMALL, read, simulated
+from pyovn.lab.topology_file import SMALL, load, read, simulated
 from pyovn.lab.topology_formats import TopologyFileError, parse
 
 OWN = """\
@@ -131,3 +131,41 @@ vm:
 def test_invalid_yaml_merge_is_reported(table, words):
     with pytest.raises(TopologyFileError, match=words):
         parse(f"vm:\n  a: {table}\n")
+
+
+PHYSICAL = """
+hosts: 3
+physical:
+  one: {router: 172.24.4.1/24}
+  two: {hosts: [node2, node3]}
+host:
+  node1:
+    external_ids: {ovn-cms-options: "enable-chassis-as-gw,availability-zones=a:b", ovn-monitor-all: true}
+"""
+
+
+def test_physical_networks_and_host_settings_need_no_logical_rows():
+    net = load(PHYSICAL)
+    assert (net.switches, net.routers) == ({}, {})
+    assert net.bridge_mappings("node1") == {"one": "br-ex"}
+    assert net.host_setting("node1", "ovn-cms-options") == "enable-chassis-as-gw,availability-zones=a:b"
+    assert net.host_setting("node1", "ovn-monitor-all") == "true"
+    net.switch("public", "172.24.5.0/24")
+    net.nbctl("lsp-add-localnet-port", "public", "wire", "two")
+    first = net.vm("a", "public", host="node2")
+    assert first.ping(net.vm("b", "public", host="node3"))
+    assert [vm.host for vm in net.drain("node2")] == ["node3"]
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("[physical.p]\nhosts = ['node9']", "line 1: there is no host node9"),
+        ("[physical.p]\nrouter = '10.0.0.1'", "needs a prefix length"),
+        ("[physical.node1]\nrouter = '10.0.0.1/24'", "node1 exists already"),
+        ("[host.node9]\nexternal_ids = {a = 'b'}", "there is no host node9"),
+    ],
+)
+def test_mistake_in_a_physical_network_or_host_is_named(text, message):
+    with pytest.raises(ValueError, match=message):
+        load(text + "\n")

@@ -23,15 +23,23 @@ _STORES_WITHOUT_SCHEMA = Edit(
     "\n    schema = None\n    connected = ",
     "Internals: the daemons' writer is not in promised.txt, and these mocks have only a part of the protocol `Store`.",
 )
+_NEW_PROMPT_COMMANDS = Edit(
+    "lab/test_docs.py",
+    "for name in COMMANDS)",
+    'for name in COMMANDS.keys() - {"remove", "migrate", "drain"})',
+    "An addition: that release's manual cannot list the prompt's later commands.",
+)
 
 EDITS = {
     "26.3.10": (
         _STORES_WITHOUT_SCHEMA,
+        _NEW_PROMPT_COMMANDS,
         Edit("lab/test_sockets.py", "ovn._switch_of", "ovn.registry.switch_of", _PRIVATE),
         Edit("lab/test_sockets.py", 'ovn, "_switch_of"', 'ovn.registry, "switch_of"', _PRIVATE),
     ),
     "26.3.9": (
         _STORES_WITHOUT_SCHEMA,
+        _NEW_PROMPT_COMMANDS,
         Edit("ovsdb/test_crowd.py", "server import DOWNLOAD_S", "scheduler import DOWNLOAD_S", _TUNING),
         Edit("ovsdb/test_overloaded_server.py", "server import SHARE_NS", "scheduler import SHARE_NS", _TUNING),
         Edit("ovsdb/test_server.py", "server import ENOUGH", "scheduler import MAX_OUTPUT_BYTES as ENOUGH", _TUNING),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import ModuleType
 from zlib import crc32
 
@@ -12,7 +12,7 @@ from pyovn.diagnostics.model.network.outside_model import Outside
 from pyovn.diagnostics.model.outside.defaults import whole_outside
 from pyovn.lab.cloud_copy.network import CENTRAL_ADDRESS, CloudCopy
 from pyovn.lab.mistake import Mistake
-from pyovn.lab.saved.file import FORMAT, VERSION, SavedCopy, SavedLab, SavedMachine
+from pyovn.lab.saved.file import FORMAT, LATEST_S, VERSION, SavedCopy, SavedLab, SavedMachine
 from pyovn.lab.saved.loading import seed_for, start_saved
 from pyovn.lab.switches import rows_of
 from pyovn.ovsdb.change import Change
@@ -24,6 +24,7 @@ from pyovn.schemas import nb, sb
 Progress = Callable[[str], None]
 
 CENTRAL = "central"
+TIME_COLUMNS = ("timestamp", "nb_cfg_timestamp", "sb_cfg_timestamp", "hv_cfg_timestamp")
 INVENTED_HOSTS = ("node1", "node2")
 """The hosts for the ports whose host no row names, if there is no southbound database."""
 
@@ -36,12 +37,15 @@ def copy_cloud(
 
     The copy's ovn-northd compiles the logical flows again. Raises `Mistake`.
     """
+    northbound = list(northbound)
     databases = {nb.SCHEMA: _file_of(nb, northbound)}
     if southbound is not None:
         databases[sb.SCHEMA] = _file_of(sb, (row for row in southbound if row.table is not sb.LogicalFlow))
-    hostnames = {row.new.hostname for row in southbound or () if isinstance(row.new, sb.Chassis)}
-    name = f"{CENTRAL}-node" if CENTRAL in hostnames else CENTRAL
-    lab = SavedLab(FORMAT, VERSION, [SavedMachine(name, str(CENTRAL_ADDRESS), is_central=True, databases=databases)])
+    rows = [change.new for change in (*northbound, *(southbound or ()))]
+    newest_s = max(_times_in(rows), default=0.0)
+    name = _central_name(set(_host_names_in(rows)))
+    central = SavedMachine(name, str(CENTRAL_ADDRESS), is_central=True, databases=databases, clock_offset_s=newest_s)
+    lab = SavedLab(FORMAT, VERSION, [central], clock_offset_s=newest_s)
 
     progress("logical flows")
     try:
@@ -53,8 +57,36 @@ def copy_cloud(
     copy.adopt(whole_outside(copy.read_databases()))
     copy.dormant_datapaths.update(rows_of(copy.southbound(), sb.DatapathBinding))
     copy.progress = progress
+    copy.read_placement()
     copy.begin()
     return copy
+
+
+def _times_in(rows: Iterable[object]) -> Iterator[float]:
+    """The plausible Unix times in some rows."""
+    for row in rows:
+        if isinstance(row, nb.NBGlobal | sb.ChassisPrivate | sb.MACBinding | sb.FDB):
+            times = (getattr(row, column, 0) / 1000 for column in TIME_COLUMNS)
+            yield from (seconds for seconds in times if 0 < seconds < LATEST_S / 2)
+
+
+def _host_names_in(rows: Iterable[object]) -> Iterator[str]:
+    for row in rows:
+        if isinstance(row, sb.Chassis):
+            yield from (row.name, row.hostname)
+        elif isinstance(row, nb.GatewayChassis | nb.HAChassis):
+            yield row.chassis_name
+        elif isinstance(row, nb.LogicalSwitchPort):
+            yield from row.options.get("requested-chassis", "").split(",")
+        elif isinstance(row, nb.LogicalRouter):
+            yield row.options.get("chassis", "")
+
+
+def _central_name(taken: set[str]) -> str:
+    name = CENTRAL
+    while name in taken:
+        name += "-node"
+    return name
 
 
 def resume_copy(lab: SavedLab, progress: Progress) -> CloudCopy:
@@ -64,12 +96,17 @@ def resume_copy(lab: SavedLab, progress: Progress) -> CloudCopy:
     copy.dormant_datapaths.update(lab.copy.dormant_datapaths)
     start_saved(lab, copy, progress)
     copy.progress = progress
+    if lab.copy.homes is None:
+        copy.read_placement()
+    else:
+        copy.homes = dict(lab.copy.homes)
+        copy.dead_backends = set(lab.copy.dead_backends)
     copy.begin()
     return copy
 
 
 def describe_copy(copy: CloudCopy) -> SavedCopy:
-    return SavedCopy(copy.outside, sorted(copy.dormant_datapaths))
+    return SavedCopy(copy.outside, sorted(copy.dormant_datapaths), dict(copy.homes), sorted(copy.dead_backends))
 
 
 def _file_of(module: ModuleType, rows: Iterable[Change]) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 import shlex
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence, Set
 from contextlib import suppress
 from functools import partial
 from ipaddress import IPv4Address, ip_address
@@ -17,23 +17,26 @@ from pyovn.diagnostics.model.network.errors import Unclear
 from pyovn.diagnostics.model.network.outside_model import Outside
 from pyovn.diagnostics.model.network.view import ReadNetwork, bridge_mappings, segment_of
 from pyovn.lab.addressing import Subnet
-from pyovn.lab.cloud import binding, listed
+from pyovn.lab.cloud import binding, interfaces_of, listed
 from pyovn.lab.cloud_copy.hiding import HidingReplica
 from pyovn.lab.cloud_copy.layout import MACHINE_TYPES, Layout, offline_backends
 from pyovn.lab.cloud_copy.physical import INTERNET_NAME, PhysicalNetworks
+from pyovn.lab.compute import REQUESTED_CHASSIS
 from pyovn.lab.guest.packets import Address
+from pyovn.lab.link import Link
 from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.names import device_name, is_name
 from pyovn.lab.network import Network
 from pyovn.lab.node import Node
 from pyovn.lab.site import locked
-from pyovn.lab.switches import LabSwitch, addresses_of, parse_entry, rows_of
+from pyovn.lab.switches import LabSwitch, addresses_of, parse_entry, rows_of, rows_with
 from pyovn.lab.underlay import UPLINK
 from pyovn.lab.vm import Vm
+from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.engine.database import Committed
 from pyovn.ovsdb.operation import Update, by_uuid
-from pyovn.schemas import nb, sb
+from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas.sb_settings import ChassisConfig
 
 CENTRAL_ADDRESS = IPv4Address("198.18.0.1")
@@ -46,6 +49,7 @@ ECHOED_SETTINGS = (
     ChassisConfig.ovn_cms_options,
 )
 
+_PLACEHOLDER = re.compile("idle[0-9a-f]{10}")
 _MAYBE_ADDRESS = re.compile(r"\d+\.\d+\.\d+\.\d+|[0-9a-fA-F]*:[0-9a-fA-F:]*:[0-9a-fA-F]*")
 
 HEALTH_CHECK_S = 60
@@ -72,8 +76,11 @@ class CloudCopy(Network):
         self._port_names: dict[str, str] = {}
         """The name of the VM of each of the cloud's ports."""
         self._ports_by_name: dict[str, str] = {}
-        self._dead_backends: set[tuple[str, str, int]] = set()
-        """The backends that were offline when the copy was made or saved. Their VMs start without these servers."""
+        self.dead_backends: set[tuple[str, str, int]] = set()
+        """The backends that were offline when the copy was made. Their VMs start without these servers."""
+        self.homes: dict[str, str] = {}
+        """For each port whose VM has not started, the VM's host."""
+        self._have_ports_changed = True
         self._read: ReadNetwork | None = None
         self._is_starting = False
 
@@ -104,13 +111,21 @@ class CloudCopy(Network):
             self._find_dormant_hosts()
         super().settle()
 
+    def read_placement(self) -> None:
+        """Learn from the southbound database where the cloud's VMs are, and which backends are dead."""
+        self._find_dormant_hosts()
+        self.dead_backends = offline_backends(self.southbound())
+        started = {vm.port for vm in self.vms.values()}
+        for name, port in self._layout().ports.items():
+            if port.type == "" and name not in started and self.is_host(host := self.host_of_port(port)):
+                self.homes[name] = host
+
     def begin(self) -> None:
         """Learn the cloud's hosts and names from the databases, and build its physical networks unless they
         were saved.
         """
         self._find_dormant_hosts()
         self._read = self.read_databases()
-        self._dead_backends = offline_backends(self.southbound())
         ports = [port.logical_port for port in self._layout().ports.values() if port.type in MACHINE_TYPES]
         directory = directory_of(self._read)
         taken = {*self.nodes, *self.dormant_hosts}
@@ -122,7 +137,7 @@ class CloudCopy(Network):
         if not self.machines:
             self._physical_networks.build()
         layout = self._layout()
-        for vm in self.vms.values():
+        for vm in self.running_vms():
             self._serve_as_backend(layout, vm)
 
     def read_databases(self) -> ReadNetwork:
@@ -162,6 +177,8 @@ class CloudCopy(Network):
     def _on_commit(self, committed: Committed) -> None:
         if self.dormant_hosts and any(change.table is sb.SBGlobal for change in committed.changes):
             self.world.after(0, self._acknowledge)
+        if any(map(_changes_requested_chassis, committed.changes)):
+            self._have_ports_changed = True
 
     def _acknowledge(self) -> None:
         """Report the present `nb_cfg` for the dormant hosts, so that `--wait=hv` ends."""
@@ -177,7 +194,8 @@ class CloudCopy(Network):
             if row.chassis in dormant and row.nb_cfg != nb_cfg
         ]
         if behind:
-            central.sb.transact([Update(sb.ChassisPrivate, by_uuid(row.uuid), {"nb_cfg": nb_cfg}) for row in behind])
+            report = {"nb_cfg": nb_cfg, "nb_cfg_timestamp": int(self.time_of_day * 1000)}
+            central.sb.transact([Update(sb.ChassisPrivate, by_uuid(row.uuid), report) for row in behind])
             central.databases.ring()
 
     # Names
@@ -237,17 +255,9 @@ class CloudCopy(Network):
 
     @locked
     def dormant_vms(self) -> list[tuple[str, str, LabSwitch]]:
-        started = {vm.port for vm in self.vms.values()}
-        ports = [
-            port
-            for port in self._layout().ports.values()
-            if port.type == "" and port.chassis and port.logical_port not in started
-        ]
-        names = [port.logical_port for port in ports]
-        return [
-            (self._port_names.get(name, name), self.host_of_port(port), self.switch_with(name))
-            for name, port in zip(names, ports)
-        ]
+        self._follow_ports()
+        names = [name for name in self._layout().ports if name in self.homes]
+        return [(self._port_names.get(name, name), self.homes[name], self.switch_with(name)) for name in names]
 
     def take_notes(self) -> list[str]:
         notes = self._notes
@@ -324,30 +334,89 @@ class CloudCopy(Network):
 
     def _machine_of(self, name: str) -> Vm:
         """The machine that has one of the cloud's ports. It starts if it has not yet."""
+        for vm in self.vms.values():
+            if vm.port == name:
+                return vm
+        self._follow_ports()
         layout = self._layout()
         port = layout.ports.get(name)
         shown = self._port_names.get(name, name)
         if port is None:
             raise Mistake(f"the port of {shown} has been deleted")
-        for vm in self.vms.values():
-            if vm.port == name:
-                return vm
         if port.type == "virtual":
             if not port.virtual_parent:
                 raise Mistake(f"{shown} is a virtual port, and no VM has its address")
             return self._machine_of(port.virtual_parent)
         if port.type == "external":
             return self._external_machine(layout, port, shown)
-        host = self.host_of_port(port)
+        host = self.homes.get(name, "")
         if not self.is_host(host):
             raise Mistake(
                 f"{shown} is not bound to a host of this cloud; `vm NAME port={name}` starts a VM on its port"
             )
-        if host in self.stopped:
-            raise Mistake(f"{shown} cannot start, because its host {host} is off")
+        vm_name = shown if is_name(shown) else device_name(name)
         if port.parent_port:
-            self._machine_of(port.parent_port)
-        return self._start_vm(layout, port, shown if is_name(shown) else device_name(name), host)
+            host = self._machine_of(port.parent_port).host
+        if host in self.stopped:
+            return self._on_stopped_host(vm_name, name, host)
+        with self._waiting():
+            return self._start_vm(layout, port, vm_name, host)
+
+    def _on_stopped_host(self, name: str, port: str, host: str) -> Vm:
+        """A VM that cannot start while its host is off. It has addresses, but is not among the `vms` yet."""
+        row = self.find_port(port)
+        switch = self.switch_with(port)
+        mac, addresses = addresses_of(row)
+        vm = Vm(self, name, host, switch, mac, addresses, port, device_name(name), row.dhcpv4_options is not None)
+        vm.interfaces = tuple(interfaces_of(row, switch))
+        return vm
+
+    def _power_off(self, vm: Vm) -> None:
+        """A VM that was waiting for its host no longer starts on demand."""
+        super()._power_off(vm)
+        self.homes.pop(vm.port, None)
+        self.vms[vm.name] = vm
+
+    def _residents_of(self, host: str) -> list[Vm]:
+        self._follow_ports()
+        ports = self._layout().ports
+        machines = [self._machine_of(port) for port, home in list(self.homes.items()) if home == host and port in ports]
+        return list(dict.fromkeys([*super()._residents_of(host), *machines]))
+
+    def _nested_in(self, parent: Vm) -> list[Vm]:
+        names = [name for name, port in self._layout().ports.items() if port.parent_port == parent.port]
+        machines = [self._machine_of(name) for name in names if name in self.homes]
+        return list(dict.fromkeys([*super()._nested_in(parent), *machines]))
+
+    # Faults
+
+    def _stop_host(self, host: str, daemon: str) -> None:
+        self.check_host(host)
+        if daemon in ("ovn-controller", "ovs-vswitchd") or (not daemon and host == self.hosts()[0]):
+            self._start_dependents_of(host, needs_databases=not daemon)
+        super()._stop_host(host, daemon)
+
+    def cable(self, name: str, *settings: str) -> Link:
+        if "down" in settings and self.is_host(name):
+            self.check_host(name)
+            self._start_dependents_of(name, needs_databases=name == self.hosts()[0])
+        return super().cable(name, *settings)
+
+    def _start_dependents_of(self, host: str, *, needs_databases: bool) -> None:
+        """Before a fault, start the VMs and tenants that go on running during it, but could not start during it.
+
+        Those are a host's own, or with `needs_databases` those of all hosts.
+        """
+        self._follow_ports()
+        layout = self._layout()
+        chassis = rows_with(self.southbound(), sb.Chassis, "name", self.host_setting(host, "system-id"))
+        uuids = {row.uuid for row in chassis}
+        served = [each for each in self.dormant_datapaths if not uuids.isdisjoint(layout.gateways_of([each]))]
+        self._start(datapaths=served)
+        for port, home in list(self.homes.items()):
+            if needs_databases or home == host:
+                with suppress(Mistake):
+                    self._machine_of(port)
 
     def _start_vm(self, layout: Layout, port: sb.PortBinding, name: str, host: str) -> Vm:
         virtual = [
@@ -393,7 +462,7 @@ class CloudCopy(Network):
         try:
             super()._boot(vm, interfaces, image)
         except Failed:
-            if vm.name not in self.vms or vm.port not in self._port_names:
+            if not vm.is_running or vm.name not in self.vms or vm.port not in self._port_names:
                 raise
             self._use_static_addresses(vm, interfaces)
         self._serve_as_backend(layout, vm)
@@ -401,15 +470,37 @@ class CloudCopy(Network):
         self.progress("")
         return vm
 
+    def _configure(self, host: str, name: str, mac: str, addresses: Sequence[str]) -> None:
+        """Remove a port's placeholder only after its device is plugged, so that the port stays bound."""
+        super()._configure(host, name, mac, addresses)
+        for row in rows_with(self.nodes[host].ovs, vswitch.Interface, "name", name):
+            if self.homes.pop(row.external_ids.get("iface-id", ""), None):
+                self._update_placeholders()
+
     def _serve_as_backend(self, layout: Layout, vm: Vm) -> None:
-        for protocol, number in sorted(layout.served_ports(vm.addresses)):
-            if (vm.port, protocol, number) not in self._dead_backends:
+        for protocol, number in self._backends_of(layout, vm):
+            with suppress(Mistake):
                 vm.serve(number, udp=protocol == "udp", http=True)
+
+    def _backends_of(self, layout: Layout, vm: Vm) -> list[tuple[str, int]]:
+        served = sorted(layout.served_ports(vm.addresses))
+        return [
+            (protocol, number) for protocol, number in served if (vm.port, protocol, number) not in self.dead_backends
+        ]
+
+    def backend_servers(self) -> set[tuple[str, str]]:
+        """The servers that `begin` starts again, each as the name of its VM and a port such as `tcp/80`."""
+        layout = self._layout()
+        return {
+            (vm.name, f"{protocol}/{number}")
+            for vm in self.running_vms()
+            for protocol, number in self._backends_of(layout, vm)
+        }
 
     def _await_health_checks(self, vm: Vm) -> None:
         """Let the health checks find a backend again, which they may have missed while its host was starting."""
         for _ in range(HEALTH_CHECK_S):
-            missed = offline_backends(self.southbound()) - self._dead_backends
+            missed = offline_backends(self.southbound()) - self.dead_backends
             if all(port != vm.port for port, _, _ in missed):
                 return
             self.wait(1)
@@ -425,13 +516,6 @@ class CloudCopy(Network):
             if ":" not in interface:
                 self.must(vm.host, f"ip -n {vm.namespace} addr add {interface} dev {vm.device}")
         self._route(vm)
-
-    def _device_for(self, vm: Vm, port: nb.LogicalSwitchPort) -> list[str]:
-        """Remove the port's placeholder only after its device is plugged, so that the port stays bound."""
-        for node in self.nodes.values():
-            if node.name != vm.host and node.running:
-                node.shell.run(_unplugging(port.name))
-        return [*super()._device_for(vm, port), _unplugging(port.name)]
 
     def _start(self, *, hosts: Iterable[str] = (), datapaths: Iterable[str] = (), but_port: str = "") -> None:
         """Start some hosts, and the tenants of some datapaths with their gateways."""
@@ -449,14 +533,7 @@ class CloudCopy(Network):
             for name in new_hosts:
                 self.progress(f"host {name}")
                 self._add_host(name)
-            started = {port.datapath for port in layout.ports.values()} - self.dormant_datapaths
-            ports = [
-                port for port in layout.ports_on(started | new_datapaths) if port.type == "" and not port.parent_port
-            ]
-            new_ports = [
-                port for port in ports if port.datapath in new_datapaths or self.host_of_port(port) in new_hosts
-            ]
-            self._plug_placeholders(new_ports)
+            self._update_placeholders(starting=new_datapaths)
             self.dormant_datapaths -= new_datapaths
             for name in new_hosts:
                 self.must(
@@ -466,28 +543,62 @@ class CloudCopy(Network):
             for node in self.nodes.values():
                 node.agent_bell()
             self.progress("flows")
-            self.settle()
-            self._start_monitored(layout, [port for port in new_ports if port.logical_port != but_port])
+            with self._waiting():
+                self.settle()
+                self._start_monitored(but_port)
         finally:
             self._is_starting = was_starting
             self.progress("")
 
-    def _start_monitored(self, layout: Layout, ports: Iterable[sb.PortBinding]) -> None:
+    def _start_monitored(self, but_port: str = "") -> None:
         """Start the VMs that their hosts' health checks would otherwise take for dead."""
-        monitored = layout.monitored_ports()
-        for port in ports:
-            if port.logical_port in monitored and self.host_of_port(port) in self.nodes:
+        layout = self._layout()
+        for name in sorted(layout.monitored_ports() - {but_port}):
+            port = layout.ports.get(name)
+            if port and port.datapath not in self.dormant_datapaths and self.homes.get(name) in self.nodes:
                 with suppress(Mistake):
-                    self._machine_of(port.logical_port)
+                    self._machine_of(name)
 
-    def _plug_placeholders(self, ports: Iterable[sb.PortBinding]) -> None:
-        """Give the bound ports of started hosts an interface without a VM, so that the hosts do not release them."""
-        for port in ports:
-            node = self.nodes.get(self.host_of_port(port))
-            if node is not None and node.running:
-                version = port.options.get("iface-id-ver")
-                settings = [f"external_ids:iface-id-ver={json.dumps(version)}"] if version else []
-                node.shell.run(binding(_placeholder(port.logical_port), port.logical_port, "type=internal", *settings))
+    # Standing in for the VMs that have not started
+
+    @locked
+    def catch_up(self) -> None:
+        self._follow_ports()
+        super().catch_up()
+
+    def _follow_ports(self) -> None:
+        """Move the VMs that have not started to the hosts that their ports request."""
+        if not self._have_ports_changed or self._read is None:
+            return
+        self._have_ports_changed = False
+        for port in rows_of(self.northbound(), nb.LogicalSwitchPort).values():
+            if port.name in self.homes and port.options.get(REQUESTED_CHASSIS):
+                requested = self.requested_hosts(port)
+                if requested and self.homes[port.name] not in requested and self.is_host(requested[0]):
+                    self.homes[port.name] = requested[0]
+        self._update_placeholders()
+
+    def _update_interfaces(self, host: str) -> None:
+        super()._update_interfaces(host)
+        self._update_placeholders()
+
+    def _start_host(self, host: str, daemon: str) -> None:
+        super()._start_host(host, daemon)
+        self._start_monitored()
+
+    def _update_placeholders(self, starting: Set[str] = frozenset()) -> None:
+        """Give each port of the started tenants an interface while its VM has not started, so that it stays bound.
+
+        `starting` has further datapaths. A host that is off is updated when it starts.
+        """
+        wanted: dict[str, dict[str, sb.PortBinding]] = {name: {} for name in self.nodes}
+        for name, port in self._layout().ports.items():
+            is_started = port.datapath in starting or port.datapath not in self.dormant_datapaths
+            if is_started and not port.parent_port and self.homes.get(name) in wanted:
+                wanted[self.homes[name]][_placeholder(name)] = port
+        for host, node in self.nodes.items():
+            if node.databases.is_responsive:
+                _set_placeholders(node, wanted[host])
 
     def _add_host(self, name: str) -> None:
         """Add a host with the settings that its Chassis row shows. It does not connect yet."""
@@ -524,9 +635,26 @@ class CloudCopy(Network):
         return str(CENTRAL_ADDRESS + len(self.nodes))
 
 
+def _changes_requested_chassis(change: Change) -> bool:
+    if not isinstance(change.old, nb.LogicalSwitchPort) or not isinstance(change.new, nb.LogicalSwitchPort):
+        return False
+    return change.old.options.get(REQUESTED_CHASSIS) != change.new.options.get(REQUESTED_CHASSIS)
+
+
 def _placeholder(port: str) -> str:
     return device_name(f"/{port}").replace("vm-", "idle")
 
 
-def _unplugging(port: str) -> str:
-    return f"ovs-vsctl --if-exists del-port {_placeholder(port)}"
+def _set_placeholders(node: Node, wanted: dict[str, sb.PortBinding]) -> None:
+    """Make these the placeholders of a host, each given by its name."""
+    present = {row.name for row in rows_of(node.ovs, vswitch.Interface).values() if _PLACEHOLDER.fullmatch(row.name)}
+    words = []
+    for name in sorted(present - wanted.keys()):
+        words += ["--", "del-port", name]
+    for name, port in wanted.items():
+        if name not in present:
+            version = port.options.get("iface-id-ver")
+            settings = [f"external_ids:iface-id-ver={json.dumps(version)}"] if version else []
+            words += ["--", *shlex.split(binding(name, port.logical_port, "type=internal", *settings))[1:]]
+    if words:
+        node.shell.call(["ovs-vsctl", *([] if node.vswitchd.is_responsive else ["--no-wait"]), *words])

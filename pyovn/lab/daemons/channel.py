@@ -14,11 +14,17 @@ class WakingChannel:
     """One end of a session; sending wakes the other end."""
 
     def __init__(
-        self, inner: Channel, bell: Callable[[], None], tap: Callable[[Message, int], None] = lambda message, xid: None
+        self,
+        inner: Channel,
+        bell: Callable[[], None],
+        tap: Callable[[Message, int], None] = lambda message, xid: None,
+        *,
+        on_receipt: Callable[[Message], None] = lambda message: None,
     ) -> None:
         self._inner = inner
         self._bell = bell
         self._tap = tap
+        self._on_receipt = on_receipt
 
     @property
     def connected(self) -> bool:
@@ -47,4 +53,7 @@ class WakingChannel:
 
     def take(self) -> list[tuple[int, Message]]:
         """The peer's messages since the last call."""
-        return self._inner.take()
+        received = self._inner.take()
+        for _, message in received:
+            self._on_receipt(message)
+        return received

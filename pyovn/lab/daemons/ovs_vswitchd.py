@@ -11,12 +11,19 @@ from ipaddress import ip_address
 from typing import Any
 
 from pyovn.daemons import ovs_vswitchd
+from pyovn.lab.daemons.channel import WakingChannel
 from pyovn.lab.daemons.log_file import ACTIVE_LOG
 from pyovn.lab.daemons.process import Host, LabDaemon, LabProcess
 from pyovn.lab.devices import Devices
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.underlay import Parcel, Underlay
 from pyovn.openflow.channel import Channel, LocalChannel
+from pyovn.openflow.message import Message
+from pyovn.openflow.messages.bundles import BundleAdd
+from pyovn.openflow.messages.flow_mods import FlowMod
+from pyovn.openflow.messages.groups import GroupMod
+from pyovn.openflow.messages.meters import MeterMod
+from pyovn.openflow.messages.ports import PortMod
 from pyovn.packet.address import format_mac
 from pyovn.vswitch.effects import (
     CloseBridge,
@@ -39,6 +46,7 @@ from pyovn.vswitch.switch import Switch
 
 SYSTEM = "system"
 """The interface type of devices that exist independently of ovs-vswitchd."""
+CHANGES = (FlowMod, GroupMod, MeterMod, PortMod, BundleAdd)
 
 
 class Vswitchd(LabDaemon[Switch]):
@@ -61,6 +69,8 @@ class Vswitchd(LabDaemon[Switch]):
         """For each running `ovs-ofctl snoop`, its bridge and a callback. The callback gets a copy of each OpenFlow
         message between ovn-controller and that bridge.
         """
+        self.edited_bridges: set[str] = set()
+        """The bridges that other programs than ovn-controller have changed by OpenFlow."""
         self._wake_agent = wake_agent
         self._agents: dict[LocalChannel, tuple[str, object, Session]] = {}
         """The sessions of ovn-controller, each with its bridge and process."""
@@ -86,6 +96,7 @@ class Vswitchd(LabDaemon[Switch]):
 
     def _close_sessions(self) -> None:
         self._opened.clear()
+        self.edited_bridges.clear()
         for bridge, _, _ in tuple(self._agents.values()):
             self._end_sessions(bridge)
 
@@ -107,6 +118,15 @@ class Vswitchd(LabDaemon[Switch]):
         self._end_sessions(bridge, spared=process)
         self._agents[end] = bridge, process, self.switch.attach(bridge, channel)
         self.ring()
+
+    def attach_client(self, bridge: str, channel: Channel, bell: Callable[[], None] = lambda: None) -> Session:
+        """Serve an OpenFlow session of another program than ovn-controller. `bell` wakes that program."""
+
+        def note(message: Message) -> None:
+            if isinstance(message, CHANGES):
+                self.edited_bridges.add(bridge)
+
+        return self.switch.attach(bridge, WakingChannel(channel, bell, on_receipt=note))
 
     def _end_sessions(self, bridge: str, spared: object = None) -> None:
         for end, (name, process, session) in tuple(self._agents.items()):
@@ -201,6 +221,19 @@ class Vswitchd(LabDaemon[Switch]):
         self._opened[name] = device
         device.changed[:] = [partial(self._notify, name, device)]
         self.receive(name, DeviceOpened(device.stack.mac, device.mtu, device.index, device.up))
+
+    def add_internal_device(self, interface: str, device: Guest) -> None:
+        """Make a device that of an internal port, in place of any earlier one."""
+        self.internal_devices[interface] = device
+        device.is_virtual = True
+        device.far = partial(self.receive, interface)
+        device.changed[:] = [partial(self._notify, interface, device)]
+        if interface in self._opened:
+            self._opened[interface] = device
+
+    def is_open(self, device: Guest) -> bool:
+        """Whether a device is that of a port now. Deleting the port then removes an internal device."""
+        return device in self._opened.values()
 
     def _notify(self, name: str, device: Guest) -> None:
         if self._opened.get(name) is device:

@@ -247,6 +247,11 @@ class LabDaemon(Generic[M]):
     def running(self) -> bool:
         return hasattr(self, "process") and self.process.is_alive
 
+    @property
+    def is_responsive(self) -> bool:
+        """Whether the daemon runs, and is not frozen."""
+        return self.running and not self.process.loop.is_frozen
+
     def start(self) -> None:
         """Start the daemon, unless it is running."""
         if self.running:

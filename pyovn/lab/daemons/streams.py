@@ -81,6 +81,12 @@ class LabStream:
         self._is_delivering = False
         owner.streams[self] = None
 
+    @property
+    def is_busy(self) -> bool:
+        """Whether data is on its way in either direction, on a path that works."""
+        has_data = any(end._in_flight and end._is_delivering for end in filter(None, (self, self.peer)))
+        return has_data and self.way.is_open()
+
     def call_if_open(self, call: Callable[[], object]) -> None:
         """Call `call` unless this end has been closed."""
         if self in self.owner.streams:

@@ -89,6 +89,12 @@ class Connections:
             serve(connection, now)
         return None
 
+    def forget(self) -> None:
+        """Lose all connections. The next segment of a peer is answered by a reset."""
+        for connection in self.by_ends.values():
+            connection.vanish()
+        self.by_ends.clear()
+
     def address_of(self, port: int) -> Address | None:
         """The address that the server on a port is bound to."""
         server = self.servers[port]

@@ -93,6 +93,12 @@ class Dhcp4Client:
         """The leased address."""
         return self.lease.interface if self.lease else None
 
+    def resume(self, lease: Lease, renewal: float) -> None:
+        """Take over the lease of an earlier client, and renew it at the time `renewal`."""
+        self.lease = lease
+        self.state = State.BOUND
+        self._due = renewal
+
     def due(self) -> float:
         """When the next message is to be sent."""
         return self._due

@@ -58,6 +58,13 @@ class Dhcp6Client:
     def __post_init__(self) -> None:
         self._due = self.started
 
+    def resume(self, address: IPv6Interface, name_servers: tuple[IPv6Address, ...]) -> None:
+        """Take over the address of an earlier client."""
+        self.address = address
+        self.name_servers = name_servers
+        self.state = State.BOUND
+        self._due = NEVER
+
     def due(self) -> float:
         """When the next message is to be sent."""
         return self._due

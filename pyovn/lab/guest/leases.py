@@ -54,6 +54,12 @@ class Leases:
             if self.v6.address is not None:
                 self.routing.assign(self.v6.address, self.v6.lifetime)
 
+    def resume(self, lease: Lease, renewal: float) -> None:
+        """Give the DHCPv4 client a lease whose address and routes were applied earlier."""
+        assert self.v4 is not None
+        self.v4.resume(lease, renewal)
+        self._lease = lease
+
     def release(self) -> None:
         """Stop the clients, and release their addresses."""
         self._follow(None)

@@ -252,6 +252,10 @@ class TcpSocket:
             self._finish(State.UNREACHABLE)
             self.failure = why
 
+    def vanish(self) -> None:
+        """End the connection without telling the peer."""
+        self._finish(State.CLOSED)
+
     def _finish(self, state: State) -> None:
         """Enter a final state, and stop the retransmission timer."""
         self.state = state

@@ -9,8 +9,9 @@ from typing import Any
 
 from pyovn.cli.options import COMMON, Option, parse_options
 from pyovn.core.management import CommandError, Later, Structured
+from pyovn.core.number import whole_number
 from pyovn.lab.daemons.process import LabDaemon
-from pyovn.lab.databases import PATIENCE_S
+from pyovn.lab.databases import LONGEST_WAIT_S, PATIENCE_S
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
 from pyovn.lab.unix.shell.arguments import ToolError
@@ -40,8 +41,9 @@ def appctl(run: NodeRun) -> int:
     name, *arguments = options.operands
     if name not in daemon.process.commands.by_name and name.startswith(OF_PROCESSES):
         raise ToolError(NO_PROCESS, 2, absent=NO_PROCESS)
+    timeout_s = run.node.time_limit(whole_number(options.last("timeout", ""))) or PATIENCE_S
     try:
-        reply = _call(daemon, name, arguments)
+        reply = _call(daemon, name, arguments, min(timeout_s, LONGEST_WAIT_S))
     except CommandError as error:
         run.err.write(f"{str(error).rstrip()}\n")
         raise ToolError(f"{target}: server returned an error", 2) from None
@@ -68,7 +70,7 @@ def _daemon(node: Node, target: str) -> LabDaemon[Any]:
     return daemon
 
 
-def _call(daemon: LabDaemon[Any], name: str, arguments: list[str]) -> str:
+def _call(daemon: LabDaemon[Any], name: str, arguments: list[str], timeout_s: float) -> str:
     """Run a management command and return its output.
 
     The daemons finish their pending work before and after the command.
@@ -80,6 +82,6 @@ def _call(daemon: LabDaemon[Any], name: str, arguments: list[str]) -> str:
     world.run(0)
     if not isinstance(reply, Later):
         return reply
-    if not world.run_until(lambda: reply.done, world.now + PATIENCE_S) or reply.problem:
+    if not world.run_until(lambda: reply.done, world.now + timeout_s) or reply.problem:
         raise CommandError(reply.problem or "timed out waiting for the daemon's reply")
     return reply.text + "".join(reply.parts)

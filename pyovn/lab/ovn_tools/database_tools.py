@@ -54,7 +54,7 @@ def ovsdb_client(run: NodeRun) -> int:
     if name == "convert":
         raise ToolError(FIXED, absent=FIXED)
     server = run.node.reach(remote)
-    client = _OneDatabase(server, remote)
+    client = _OneDatabase(server, remote, run.node.time_limit(whole_number(options.last("timeout", ""))))
     client.only = SOCKETS.get(basename(remote.removeprefix("unix:"))) or server.database_at(
         whole_number(remote.rpartition(":")[2])
     )

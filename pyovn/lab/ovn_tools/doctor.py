@@ -85,7 +85,7 @@ class NodeSystem:
         return Device(near.peer.mtu, near.peer.stack.mac, frozenset())
 
     def now(self) -> float:
-        return self._node.world.now
+        return self._node.world.now + self._node.shell.clock_offset_s
 
     def sleep(self, seconds: float) -> None:
         self._node.world.run(seconds)

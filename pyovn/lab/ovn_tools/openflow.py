@@ -14,7 +14,6 @@ from pyovn.cli.ofctl.call import OfctlWorld
 from pyovn.cli.ofctl.client import OpenFlowClient
 from pyovn.cli.ofctl.monitor import SwitchWatcher
 from pyovn.core.machine import Opened
-from pyovn.lab.daemons.channel import WakingChannel
 from pyovn.lab.node import MISSING, Node
 from pyovn.lab.ovn_tools.run import NodeRun
 from pyovn.lab.unix.shell import Outcome
@@ -50,7 +49,7 @@ class BridgeSocket:
             self._opened.callback(daemon.snoopers.pop, self)
         else:
             self._opened.callback(
-                daemon.switch.detach, daemon.switch.attach(bridge, WakingChannel(self._connection.channel, self._ring))
+                daemon.switch.detach, daemon.attach_client(bridge, self._connection.channel, self._ring)
             )
         self._connection.receive(None, Opened(name), self._world.now)
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import fcntl
 import os
 import shutil
+import subprocess
+import sys
 import tempfile
 from contextlib import suppress
 from pathlib import Path
@@ -14,6 +16,15 @@ from pyovn.core.lab_files import ENVIRONMENT, HOSTS, LOG, PID_FILE, PROMPT_SOCKE
 from pyovn.lab.mistake import Mistake
 
 OWN_FILES = (ENVIRONMENT, PROMPT_SOCKET, "ovnnb_db.sock", "ovnsb_db.sock", "ovn_ic_nb_db.sock", "ovn_ic_sb_db.sock")
+KEEPER = """
+import fcntl, os, sys
+file = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600)
+fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+os.write(file, b"%d\\n" % os.getpid())
+print(flush=True)
+sys.stdin.read()
+"""
+"""A program that holds a pid file until its parent ends."""
 LONGEST_PARENT = 30
 """A longer directory for temporary files would leave too little of the 107 bytes that the path of a socket may have."""
 
@@ -23,15 +34,20 @@ class LabDirectory:
 
     The directory must be missing, empty, or left over from a lab that has died. Otherwise the constructor raises
     `Mistake`.
+
+    A process loses its lock of a pid file as soon as it closes that file anywhere. So with `shares_process`, which says
+    that other code may read the daemons' pid files, a child process has the lock and the pid in them.
     """
 
-    def __init__(self, path: str | os.PathLike[str] | None = None) -> None:
+    def __init__(self, path: str | os.PathLike[str] | None = None, *, shares_process: bool = False) -> None:
+        self._keeper: subprocess.Popen[bytes] | None = None
         self._descriptors: list[int] = []
         self._is_temporary = path is None
         self.path = _temporary_directory() if path is None else Path(path).absolute()
         self._is_new = path is None or not self.path.exists()
         try:
             self._claim()
+            self._daemons_pid_file = self._start_keeper() if shares_process else self.path / PID_FILE
         except OSError as error:
             self._release()
             raise Mistake(f"{self.path}: {error.strerror}") from None
@@ -61,6 +77,25 @@ class LabDirectory:
         fcntl.lockf(self._pid_file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         os.write(self._pid_file, f"{os.getpid()}\n".encode())
 
+    def _start_keeper(self) -> Path:
+        file = self.path / HOSTS / ".pid"
+        self.prepare(file)
+        self._keeper = subprocess.Popen(
+            [sys.executable, "-IS", "-c", KEEPER, file],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            start_new_session=True,
+        )
+        assert self._keeper.stdout is not None
+        if not self._keeper.stdout.readline():
+            raise Mistake(f"{file}: cannot lock it")
+        return file
+
+    @property
+    def pids(self) -> list[int]:
+        """The process ids in the names of the daemons' control sockets."""
+        return [os.getpid(), *([self._keeper.pid] if self._keeper else [])]
+
     def _open(self, path: Path, flags: int) -> int:
         self._descriptors.append(os.open(path, flags, 0o600))
         return self._descriptors[-1]
@@ -88,7 +123,7 @@ class LabDirectory:
     def add_pid_file(self, file: Path) -> None:
         """Give the lab's locked pid file a further name."""
         self.prepare(file)
-        os.link(self.path / PID_FILE, file)
+        os.link(self._daemons_pid_file, file)
 
     def write(self, file: Path, text: str) -> None:
         """Replace a file at once, so that no reader sees half of it."""
@@ -117,6 +152,10 @@ class LabDirectory:
             (self.path / name).unlink(missing_ok=True)
 
     def _release(self) -> None:
+        if self._keeper is not None:
+            with self._keeper:
+                self._keeper.kill()
+            self._keeper = None
         while self._descriptors:
             os.close(self._descriptors.pop())
 

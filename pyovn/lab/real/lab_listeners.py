@@ -79,7 +79,7 @@ def bridge_listener(daemon: Vswitchd, bridge: str) -> LabListener | None:
             return
         switch = daemon.switch
         connection = Connection.accepted(switch.versions(bridge))
-        session = switch.attach(bridge, connection.channel)
+        session = daemon.attach_client(bridge, connection.channel)
         _serve(daemon.process, Link(daemon.process.loop, connection), stream, lambda: switch.detach(session))
 
     return _listener(daemon.process, accept) if daemon.has_bridge(bridge) else None

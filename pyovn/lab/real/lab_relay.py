@@ -132,13 +132,14 @@ class Relay:
         with suppress(OSError):
             self._waker.send(b"!")
 
-    def run(self, goes_on: Callable[[], bool] = lambda: True) -> None:
+    def run(self, goes_on: Callable[[], bool] = lambda: True, before_turn: Callable[[], None] = lambda: None) -> None:
         """Serve until `stop`, or until `goes_on` returns False. All connections then end, also after an exception."""
         before = time.monotonic()
         try:
             while not self._is_stopped and goes_on():
                 events = self._selector.select(STEP_S if self._is_busy() else IDLE_S)
                 with self._lock:
+                    before_turn()
                     now = time.monotonic()
                     self._turn([key.fileobj for key, _ in events], min(now - before, LONGEST_STEP_S))
                     before = now

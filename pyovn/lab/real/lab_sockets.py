@@ -106,7 +106,10 @@ def open_sockets(
     network: SimulatedNetwork, directory: str | Path | None = None, *, tcp: bool = False
 ) -> Iterator[Sockets]:
     """Serve the network's sockets during the block, in a separate thread. See `Network.sockets`."""
-    with closing(LabDirectory(directory)) as claimed, closing(LabSockets(network, claimed, tcp=tcp)) as served:
+    with (
+        closing(LabDirectory(directory, shares_process=True)) as claimed,
+        closing(LabSockets(network, claimed, tcp=tcp)) as served,
+    ):
         thread = threading.Thread(target=served.relay.run, name="lab sockets", daemon=True)
         thread.start()
         try:
@@ -195,7 +198,7 @@ class LabSockets:
         wanted: dict[Path, FindListener] = {}
         for node in self._nodes():
             home = self._directory.of_host(node.name)
-            wanted |= {home / name: find for name, find in _sockets_of(node)}
+            wanted |= {home / name: find for name, find in _sockets_of(node, self._directory.pids)}
             self._add_pid_files(node, home)
         for name in (NORTHBOUND, SOUTHBOUND, IC_NORTHBOUND, IC_SOUTHBOUND):
             for node in self._servers_of(name)[:1]:
@@ -285,7 +288,7 @@ def _controlled(node: Node) -> Iterator[tuple[str, LabDaemon[Any]]]:
             yield daemon.name, daemon
 
 
-def _sockets_of(node: Node) -> Iterator[tuple[str, FindListener]]:
+def _sockets_of(node: Node, pids: list[int]) -> Iterator[tuple[str, FindListener]]:
     """The names of a node's sockets.
 
     Those of databases stay while their server is stopped, so that TCP ports do not change.
@@ -297,7 +300,8 @@ def _sockets_of(node: Node) -> Iterator[tuple[str, FindListener]]:
         if not daemon.running:
             continue
         find = partial(control_listener, daemon)
-        yield f"{name}.{os.getpid()}.ctl", find
+        for pid in pids:
+            yield f"{name}.{pid}.ctl", find
         if name != daemon.name:
             yield f"{name}.ctl", find
     for bridge in node.vswitchd.bridges():

@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from tempfile import TemporaryFile
 from typing import IO
 
@@ -98,6 +99,18 @@ def _take_terminal() -> None:
     before = signal.signal(signal.SIGTTOU, signal.SIG_IGN)
     os.tcsetpgrp(0, os.getpgrp())
     signal.signal(signal.SIGTTOU, before)
+
+
+def end_processes_in(namespace_file: str) -> None:
+    """Kill the processes of one of the lab's network namespaces, as turning a VM off does."""
+    try:
+        namespace = os.stat(namespace_file)
+    except FileNotFoundError:
+        return
+    for pid in filter(str.isdecimal, os.listdir("/proc")):
+        with suppress(OSError):
+            if os.path.samestat(os.stat(f"/proc/{pid}/ns/net"), namespace):
+                os.kill(int(pid), signal.SIGKILL)
 
 
 class Kept:

@@ -13,15 +13,17 @@ from itertools import count
 from pathlib import Path
 from shlex import quote
 
-from pyovn.lab.cloud import Cloud, binding
+from pyovn.lab.cloud import binding
+from pyovn.lab.compute import Compute
 from pyovn.lab.files import FileError
-from pyovn.lab.link import Link, change
+from pyovn.lab.link import Link, change, describe
 from pyovn.lab.mistake import Failed, Mistake
-from pyovn.lab.real.namespaces import GuestContainer, KernelHost, Launched, check_machine, run_watched
+from pyovn.lab.real.namespaces import GuestContainer, KernelHost, Launched, check_machine, end_processes_in, run_watched
 from pyovn.lab.real.real_shell import RealShell
 from pyovn.lab.site import SYNC_S
 from pyovn.lab.underlay import JUMBO, UPLINK
 from pyovn.lab.unix.shell import Outcome
+from pyovn.lab.vm import Vm
 from pyovn.lab.world import World
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.foreign import RECORD, fill_unchecked, rows_in_database
@@ -64,6 +66,7 @@ OUTWARD = re.compile(r"OV[NS]_|(?i:.*_proxy$)")
 UNDERLAY = "underlay"
 ETHERNET_MTU = 1500
 SETTLING_S = 1.0
+HAND_OVER = Path(__file__).with_name("hand_over.py")
 
 
 def search_path(*, uses_own: bool) -> str:
@@ -86,7 +89,7 @@ def search_path(*, uses_own: bool) -> str:
     )
 
 
-class RealNetwork(Cloud):
+class RealNetwork(Compute):
     """A lab network of real daemons; `LabSite` documents the methods.
 
     With `read_only`, the hosts cannot change the files of this machine.
@@ -207,13 +210,16 @@ class RealNetwork(Cloud):
             super().add_namespace(host, name)
             return
         container = self._containers[name] = GuestContainer(name, image)
-        # Pass the network namespace as an open file, because the host cannot see the container's process id.
         with open(f"/proc/{container.pid}/ns/net") as namespace:
-            file = quote(f"/run/netns/{name}")
-            line = f"touch {file} && mount --no-canonicalize --bind /proc/self/fd/{namespace.fileno()} {file}"
-            outcome = Launched(self._command(host, line), self._environment, fds=[namespace.fileno()]).outcome()
+            self._mount_namespace(host, name, namespace.fileno())
+
+    def _mount_namespace(self, host: str, name: str, descriptor: int) -> None:
+        """Name a network namespace on a host. It comes as an open file, because the host sees no other processes."""
+        file = quote(f"/run/netns/{name}")
+        line = f"touch {file} && mount --no-canonicalize --bind /proc/self/fd/{descriptor} {file}"
+        outcome = Launched(self._command(host, line), self._environment, fds=[descriptor]).outcome()
         if outcome.status:
-            raise Failed(f"the container {name} could not be connected: {outcome.err}")
+            raise Failed(f"the namespace {name} could not be connected: {outcome.err}")
 
     def new_device(self, name: str, port: str) -> Sequence[str]:
         """With the `netdev` datapath, use a veth pair, because after a restart that datapath cannot find internal ports
@@ -267,24 +273,68 @@ class RealNetwork(Cloud):
             return False
         return super().sync()
 
-    def stop(self, host: str, daemon: str = "") -> None:
+    def _stop_host(self, host: str, daemon: str) -> None:
         names = [name for name in self._services(host, daemon) if (host, name) not in self._halted]
         if not daemon:
             self._wiring("; ".join(f"ip link set {wire} down" for wire in self._wires[host]))
             self.stopped.add(host)
+            for vm in self.vms_on(host):
+                # Not every kernel can close the sockets of other processes.
+                self.sh(host, f"ip netns exec {quote(vm.namespace)} ss -Kt state connected")
         for name in reversed(names):
             self.must(host, SERVICES[name][1])
             self._halted.add((host, name))
         self.wait(SETTLING_S)
 
-    def start(self, host: str, daemon: str = "") -> None:
+    def _start_host(self, host: str, daemon: str) -> None:
         names = self._services(host, daemon)
         if not daemon:
             self._wiring("; ".join(f"ip link set {wire} up" for wire in self._wires[host]))
             self.stopped.discard(host)
         for name in names:
+            if name == "ovn-controller" and not daemon:
+                self._update_interfaces(host)
             self.must(host, SERVICES[name][0])
             self._halted.discard((host, name))
+
+    def obstacle_on(self, host: str) -> str:
+        if host in self.stopped:
+            return "it is off"
+        if host in self._cables and not self._cables[host].up:
+            return "it does not reach the southbound database"
+        halted = (name for name in ("ovs-vswitchd", "ovn-controller") if (host, name) in self._halted)
+        return next((f"its {name} does not run" for name in halted), "")
+
+    def _discard(self, host: str, namespace: str) -> None:
+        is_twin = any(vm.namespace == namespace and vm.host != host for vm in self.vms.values())
+        if not is_twin and (container := self._containers.pop(namespace, None)):
+            container.close()
+        end_processes_in(self._namespace_file(host, namespace))
+        super()._discard(host, namespace)
+        self.sh(host, f"ip link del dev {quote(namespace)}")
+
+    def _check_movable(self, vms: Sequence[Vm]) -> None:
+        if len(vms) > 1 or (vms[0].name in self._cables and describe(self._cables[vms[0].name]) != "up"):
+            raise Mistake(f"on real daemons, {vms[0].name} can migrate only without nested VMs and cable faults")
+
+    def _hand_over(self, vms: Sequence[Vm]) -> None:
+        """Move the twin's device into the VM's namespace, and exchange the two namespaces between the hosts."""
+        (vm,) = vms
+        with (
+            open(self._namespace_file(vm.host, vm.namespace)) as own,
+            open(self._namespace_file(vm.target, vm.namespace)) as twin,
+        ):
+            fds = [own.fileno(), twin.fileno()]
+            command = [sys.executable, "-IS", str(HAND_OVER), vm.device, *map(str, fds)]
+            outcome = Launched(command, self._environment, fds=fds).outcome()
+            if outcome.status:
+                raise Failed(f"{vm.name} could not move to {vm.target}: {outcome.err.strip()}")
+            for host, namespace in ((vm.target, own), (vm.host, twin)):
+                self.must(host, f"ip netns del {quote(vm.namespace)}")
+                self._mount_namespace(host, vm.namespace, namespace.fileno())
+
+    def _namespace_file(self, host: str, name: str) -> str:
+        return f"/proc/{self._hosts[host].pid}/root/run/netns/{name}"
 
     def _services(self, host: str, daemon: str) -> list[str]:
         """The names of one or all daemons of a host, in the order in which they start."""

@@ -2,16 +2,24 @@
 
 from __future__ import annotations
 
-from typing import Any, Literal
+from io import SEEK_END
+from typing import Annotated, Any, BinaryIO, Literal
 
 import msgspec
-from msgspec import Struct
+from msgspec import Meta, Struct
 
 from pyovn.diagnostics.model.network.outside_model import Outside
 from pyovn.lab.mistake import Mistake
 
 FORMAT = "pyovn lab"
 VERSION = 1
+MAX_BYTES = 1 << 30
+MAX_MACHINES = 2000
+LATEST_S = 1e11
+"""The limit of each time and clock offset. Their sum must be a date that a log can show."""
+
+Seconds = Annotated[float, Meta(ge=-LATEST_S, le=LATEST_S)]
+Mtu = Annotated[int, Meta(ge=0, le=1 << 20)]
 
 DeviceKind = Literal["uplink", "card", "internal", "veth", "vlan", "bridge", "dummy"]
 """`uplink` is a node's device on the underlay, `card` a device on another physical network, and `internal` one of
@@ -24,6 +32,36 @@ class SavedRoute(Struct, omit_defaults=True):
     via: str = ""
     metric: int = 0
     origin: str = "boot"
+    until: Seconds | None = None
+
+
+class SavedLease(Struct, omit_defaults=True):
+    """A DHCPv4 lease. The device has the address and the routes, as far as nobody has removed them."""
+
+    interface: str
+    server: str
+    seconds: Annotated[int, Meta(ge=0, lt=1 << 32)]
+    until: Seconds
+    renewal: Seconds | None = None
+    router: str = ""
+    name_servers: list[str] = []
+    mtu: Mtu = 0
+    options: dict[int, bytes] = {}
+
+
+class SavedClients(Struct, omit_defaults=True):
+    """The state of a device's DHCP clients, and the settings that it has from router advertisements."""
+
+    lease: SavedLease | None = None
+    seeks_lease: bool = False
+    address6: str = ""
+    """The address from DHCPv6."""
+    name_servers6: list[str] = []
+    seeks_address6: bool = False
+    seeks_router: bool = False
+    is_managed: bool = False
+    advertised_name_servers: list[str] = []
+    advertised_mtu: Mtu = 0
 
 
 class SavedDevice(Struct, omit_defaults=True):
@@ -32,7 +70,7 @@ class SavedDevice(Struct, omit_defaults=True):
     kind: DeviceKind
     name: str
     mac: str
-    mtu: int
+    mtu: Mtu
     up: bool
     namespace: str = ""
     link: str = ""
@@ -42,10 +80,18 @@ class SavedDevice(Struct, omit_defaults=True):
     """The key of the Linux bridge that has the device as a port."""
     addresses: list[str] = []
     routes: list[SavedRoute] = []
-    """The static addresses and routes. Those from DHCP and router advertisements are obtained again."""
     dhcp4: bool = False
     dhcp6: bool = False
     cable: str = ""
+    clients: SavedClients | None = None
+    """Files of 26.3.10 lack this. They have only the static addresses and routes, and say with `dhcp4` and `dhcp6`
+    which others to obtain again.
+    """
+    lifetimes: dict[str, tuple[Seconds | None, Seconds | None]] = {}
+    """The ends of the valid and the preferred lifetime of each address that has them; None stands for no end."""
+    neighbors: dict[str, str] = {}
+    """The MAC address of each permanent neighbor."""
+    name_servers: list[str] = []
 
 
 class SavedMachine(Struct, omit_defaults=True):
@@ -64,9 +110,13 @@ class SavedMachine(Struct, omit_defaults=True):
     """Each setting as its namespace, name and value."""
     files: dict[str, str] = {}
     directories: list[str] = []
-    clock_offset_s: float = 0.0
+    clock_offset_s: Seconds = 0.0
     is_off: bool = False
     stopped_daemons: list[str] = []
+    paused_daemons: list[str] = []
+    frozen_daemons: list[str] = []
+    leftovers: list[str] = []
+    """The namespaces of the VMs that have left the host while it was off."""
 
 
 class SavedVm(Struct, omit_defaults=True):
@@ -78,6 +128,11 @@ class SavedVm(Struct, omit_defaults=True):
     addresses: list[str] = []
     uses_dhcp: bool = False
     is_routed_by_lab: bool = True
+    interfaces: list[str] | None = None
+    owns_port: bool = False
+    is_running: bool = True
+    target: str = ""
+    own_options: dict[str, str] | None = None
 
 
 class SavedSwitch(Struct, omit_defaults=True):
@@ -92,13 +147,16 @@ class SavedCopy(Struct, omit_defaults=True):
 
     outside: Outside
     dormant_datapaths: list[str] = []
+    homes: dict[str, str] | None = None
+    """The host of each VM that has not started, by its port. In files of 26.3.10, only the port's binding tells."""
+    dead_backends: list[tuple[str, str, int]] = []
 
 
 class SavedLab(Struct, omit_defaults=True):
     format: str
     version: int
     machines: list[SavedMachine]
-    now: float = 0.0
+    now: Annotated[float, Meta(ge=0, le=LATEST_S)] = 0.0
     vms: list[SavedVm] = []
     copy: SavedCopy | None = None
     topology: dict[str, Any] | None = None
@@ -106,6 +164,8 @@ class SavedLab(Struct, omit_defaults=True):
     switches: list[SavedSwitch] = []
     routers: list[str] = []
     """The switches, and the names of the routers, that the lab has built."""
+    clock_offset_s: Seconds = 0.0
+    """The offset of the wall clock for hosts that are added later."""
 
 
 class _Header(Struct):
@@ -114,10 +174,39 @@ class _Header(Struct):
 
 
 def encode(lab: SavedLab) -> bytes:
-    return msgspec.json.format(msgspec.json.encode(lab), indent=1) + b"\n"
+    """Raises `Mistake` if the file would be too large to load."""
+    data = msgspec.json.format(msgspec.json.encode(lab), indent=1) + b"\n"
+    _check_size(len(data))
+    _check_count(lab)
+    return data
 
 
-def decode(data: bytes) -> SavedLab:
+def read(file: BinaryIO) -> SavedLab:
+    """Read and `decode` an open file, unless it is too large."""
+    if file.seekable():
+        _check_size(file.seek(0, SEEK_END))
+        file.seek(0)
+    data = bytearray()
+    try:
+        while piece := file.read(1 << 20):
+            data += piece
+            _check_size(len(data))
+        return decode(data)
+    except MemoryError:
+        raise Mistake("there is not enough memory for this saved lab") from None
+
+
+def _check_size(size: int) -> None:
+    if size > MAX_BYTES:
+        raise Mistake(f"a saved lab has at most {MAX_BYTES >> 20:,} MB")
+
+
+def _check_count(lab: SavedLab) -> None:
+    if len(lab.machines) > MAX_MACHINES:
+        raise Mistake(f"a saved lab has at most {MAX_MACHINES:,} hosts and machines, not {len(lab.machines):,}")
+
+
+def decode(data: bytes | bytearray) -> SavedLab:
     """Raises `Mistake` if the data is not a saved lab that this release can read."""
     try:
         header = msgspec.json.decode(data, type=_Header)
@@ -130,6 +219,8 @@ def decode(data: bytes) -> SavedLab:
             f"this lab was saved in format {header.version} by a later release of pyovn; this one reads up to {VERSION}"
         )
     try:
-        return msgspec.json.decode(data, type=SavedLab)
-    except msgspec.DecodeError as error:
+        lab = msgspec.json.decode(data, type=SavedLab)
+    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
         raise Mistake(f"the saved lab is damaged: {error}") from None
+    _check_count(lab)
+    return lab

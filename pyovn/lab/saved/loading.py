@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from ipaddress import ip_address, ip_interface, ip_network
+from ipaddress import ip_address, ip_interface
 from typing import TypeVar
 from zlib import crc32
 
@@ -12,13 +12,13 @@ from pyovn.daemons.process import ProgramError
 from pyovn.lab.databases import PLACES
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.linux_bridge import LinuxBridge
-from pyovn.lab.guest.routing import Route
 from pyovn.lab.link import change
 from pyovn.lab.machine import Machine
 from pyovn.lab.mistake import Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.node import Node
 from pyovn.lab.saved.file import SavedDevice, SavedLab, SavedMachine, SavedSwitch, SavedVm
+from pyovn.lab.saved.stacks import restore_stack
 from pyovn.lab.switches import LabSwitch, rows_of, subnets_in
 from pyovn.lab.underlay import UPLINK
 from pyovn.lab.vm import Vm
@@ -51,22 +51,31 @@ def start_saved(lab: SavedLab, network: N, progress: Callable[[str], None] = lam
         raise Mistake("the saved lab is damaged: it has no central node")
     try:
         _start(lab, network, progress)
-    except (KeyError, ValueError, OvsdbError, ProgramError) as error:
+    except KeyError as error:
+        raise Mistake(f"the saved lab is damaged: it refers to {error}, which it lacks") from None
+    except (ValueError, OvsdbError, ProgramError) as error:
         raise Mistake(f"the saved lab is damaged: {error}") from None
     return network
 
 
 def _start(lab: SavedLab, network: Network, progress: Callable[[str], None]) -> None:
     network.world.now = lab.now
+    network.time_of_day = lab.now + lab.clock_offset_s
     devices: dict[str, Devices] = {}
     for number, saved in enumerate(lab.machines, 1):
         progress(f"host {saved.name} ({number} of {len(lab.machines)})")
         devices[saved.name] = _add_machine(network, saved)
+    for saved in lab.machines:
+        _configure_devices(network.host(saved.name), saved, devices[saved.name])
+    # The hosts get their flows from the central databases, so these run for a while even if their node is off.
+    for saved in lab.machines:
+        if saved.is_off and not saved.is_central:
+            network.nodes[saved.name].stop()
+            network.stopped.add(saved.name)
+        network.leftovers[saved.name] = list(saved.leftovers)
 
     progress("daemons")
     network.wait(0)
-    for saved in lab.machines:
-        _configure_devices(network.host(saved.name), saved, devices[saved.name])
     _restore_registry(lab, network)
     for vm in lab.vms:
         network.vms[vm.name] = _vm_of(network, vm)
@@ -75,13 +84,16 @@ def _start(lab: SavedLab, network: Network, progress: Callable[[str], None]) -> 
     progress("addresses")
     for saved in lab.machines:
         for device in saved.devices:
-            _obtain_leases(devices[saved.name][device.key], device)
+            if device.clients is None:
+                _obtain_leases(devices[saved.name][device.key], device)
     for saved in lab.machines:
         _restore_faults(network, saved, devices[saved.name])
+    if any(map(_has_faults, lab.machines)):
+        network.await_elections()
 
 
 def _add_machine(network: Network, saved: SavedMachine) -> Devices:
-    """Add a machine with its files, its databases, and the devices that exist before ovs-vswitchd starts."""
+    """Add a machine with its files, its databases, and its devices."""
     machine: Machine
     if saved.address:
         uplink = next((device.key for device in saved.devices if device.kind == "uplink"), UPLINK)
@@ -98,11 +110,25 @@ def _add_machine(network: Network, saved: SavedMachine) -> Devices:
     devices = _create_devices(network, machine, saved)
     if isinstance(machine, Node):
         _replace_databases(machine, saved.databases)
-        if NORTHD in saved.stopped_daemons:
-            # It must not compile the changes that were waiting for it. The other daemons have to run once, to rebuild
-            # the hosts.
+        # ovn-northd must not compile the changes that were waiting for it, and a switch that was stopped must not make
+        # its host a gateway. ovn-controller has to run once, to rebuild the flows.
+        _halt(machine, saved, (NORTHD,))
+        if "ovs-vswitchd" in saved.stopped_daemons:
+            machine.stop("ovs-vswitchd")
+        if saved.is_off and saved.is_central:
             machine.stop(NORTHD)
     return devices
+
+
+def _halt(node: Node, saved: SavedMachine, names: Iterable[str]) -> None:
+    """Stop, pause or freeze those of some daemons that were so."""
+    for name in names:
+        if name in saved.stopped_daemons:
+            node.stop(name)
+        if name in saved.paused_daemons:
+            node.daemons[name].machine.paused = True
+        if name in saved.frozen_daemons:
+            node.daemons[name].freeze()
 
 
 def _replace_databases(node: Node, databases: dict[str, str]) -> None:
@@ -125,7 +151,10 @@ def _create_devices(network: Network, machine: Machine, saved: SavedMachine) -> 
         elif device.kind == "card":
             lan = network.lans.get(device.link) or network.lan(device.link)
             devices[device.key] = machine.plug(device.key, lan)
-        elif device.kind != "internal":
+        elif device.kind == "internal" and isinstance(machine, Node):
+            devices[device.key] = machine.devices.add(device.key, 0, lambda frame: None)
+            machine.vswitchd.add_internal_device(device.key, devices[device.key])
+        else:
             devices[device.key] = machine.devices.add(device.name, 0, lambda frame: None, device.namespace)
     return devices
 
@@ -133,8 +162,6 @@ def _create_devices(network: Network, machine: Machine, saved: SavedMachine) -> 
 def _configure_devices(machine: Machine, saved: SavedMachine, devices: Devices) -> None:
     # Adding a node writes /etc/hosts on all nodes, so the files come only now.
     machine.shell.files.texts.update(saved.files)
-    if isinstance(machine, Node):
-        devices.update(machine.vswitchd.internal_devices)
     for device in saved.devices:
         _wire(machine, devices, device)
     for device in saved.devices:
@@ -165,12 +192,7 @@ def _configure(guest: Guest, saved: SavedDevice) -> None:
     guest.mac = saved.mac
     guest.mtu = saved.mtu
     guest.up = saved.up
-    routing = guest.stack.routing
-    for address in saved.addresses:
-        routing.assign(ip_interface(address))
-    for route in saved.routes:
-        via = ip_address(route.via) if route.via else None
-        routing.add(Route(ip_network(route.network), via, route.origin, route.metric))
+    restore_stack(guest, saved)
     guest.wake()
 
 
@@ -190,10 +212,9 @@ def _switches_noted_in_rows(network: Network) -> Iterator[SavedSwitch]:
 
 
 def _vm_of(network: Network, saved: SavedVm) -> Vm:
-    network.check_host(saved.host)
     switch = network.switch_with(saved.port)
     addresses = tuple(ip_address(address) for address in saved.addresses)
-    return Vm(
+    vm = Vm(
         network,
         saved.name,
         saved.host,
@@ -205,6 +226,12 @@ def _vm_of(network: Network, saved: SavedVm) -> Vm:
         saved.uses_dhcp,
         saved.is_routed_by_lab,
     )
+    vm.interfaces = tuple(saved.interfaces or (f"{each}/{switch.subnet_of(each).prefixlen}" for each in addresses))
+    vm.owns_port = saved.owns_port
+    vm.is_running = saved.is_running
+    vm.target = saved.target
+    vm.own_options = saved.own_options
+    return vm
 
 
 def _obtain_leases(guest: Guest, saved: SavedDevice) -> None:
@@ -214,10 +241,17 @@ def _obtain_leases(guest: Guest, saved: SavedDevice) -> None:
         guest.dhcp6()
 
 
+def _has_faults(saved: SavedMachine) -> bool:
+    """Whether the machine has a fault that begins only after its daemons have run."""
+    has_bad_cable = any(device.cable and not device.namespace for device in saved.devices)
+    return has_bad_cable or bool(saved.frozen_daemons) or (saved.is_off and saved.is_central)
+
+
 def _restore_faults(network: Network, saved: SavedMachine, devices: Devices) -> None:
     for device in saved.devices:
         change(devices[device.key].link, device.cable.split())
-    for daemon in saved.stopped_daemons:
-        network.stop(saved.name, daemon)
-    if saved.is_off:
-        network.stop(saved.name)
+    if node := network.nodes.get(saved.name):
+        _halt(node, saved, node.daemons)
+        if saved.is_off:
+            node.stop()
+            network.stopped.add(saved.name)

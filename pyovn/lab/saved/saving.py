@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
+from typing import Any
 
+from pyovn.lab.catching_up import obstacle_of
+from pyovn.lab.daemons.process import LabDaemon
 from pyovn.lab.files import FOLDERS
 from pyovn.lab.guest.device import Device
 from pyovn.lab.guest.guest import Guest
@@ -18,10 +21,10 @@ from pyovn.lab.saved.file import (
     SavedDevice,
     SavedLab,
     SavedMachine,
-    SavedRoute,
     SavedSwitch,
     SavedVm,
 )
+from pyovn.lab.saved.stacks import describe_stack
 from pyovn.lab.switches import LabSwitch
 from pyovn.lab.vm import Vm
 from pyovn.ovsdb.storage.record import snapshot
@@ -36,7 +39,9 @@ def describe_network(network: Network) -> SavedLab:
     vms = [_describe_vm(vm) for vm in network.vms.values()]
     switches = [_describe_switch(switch) for switch in network.registry.own_switches.values()]
     routers = sorted(network.registry.own_routers)
-    return SavedLab(FORMAT, VERSION, machines, network.now, vms, switches=switches, routers=routers)
+    lab = SavedLab(FORMAT, VERSION, machines, network.now, vms, switches=switches, routers=routers)
+    lab.clock_offset_s = network.time_of_day - network.now
+    return lab
 
 
 def _describe_switch(switch: LabSwitch) -> SavedSwitch:
@@ -45,7 +50,13 @@ def _describe_switch(switch: LabSwitch) -> SavedSwitch:
 
 def _describe_vm(vm: Vm) -> SavedVm:
     addresses = [str(address) for address in vm.addresses]
-    return SavedVm(vm.name, vm.host, vm.port, vm.device, vm.mac, addresses, vm.uses_dhcp, vm.is_routed_by_lab)
+    saved = SavedVm(vm.name, vm.host, vm.port, vm.device, vm.mac, addresses, vm.uses_dhcp, vm.is_routed_by_lab)
+    saved.interfaces = list(vm.interfaces)
+    saved.owns_port = vm.owns_port
+    saved.is_running = vm.is_running
+    saved.target = vm.target
+    saved.own_options = vm.own_options
+    return saved
 
 
 def _describe_machine(network: Network, machine: Machine) -> SavedMachine:
@@ -65,16 +76,30 @@ def _describe_machine(network: Network, machine: Machine) -> SavedMachine:
         saved.is_central = machine.central is not None and machine.central.databases.host is machine
         saved.databases = dict(_database_files(machine))
         saved.is_off = not machine.running
+        saved.leftovers = list(network.leftovers.get(machine.name, ()))
         if machine.running:
-            saved.stopped_daemons = [name for name, daemon in _usual_daemons(machine) if not daemon]
+            _describe_daemons(machine, saved)
     return saved
 
 
-def _usual_daemons(node: Node) -> Iterator[tuple[str, bool]]:
-    """The node's daemons that a saved lab starts, each with whether it runs."""
+def _describe_daemons(node: Node, saved: SavedMachine) -> None:
+    for name, daemon in _usual_daemons(node):
+        if not daemon.running:
+            saved.stopped_daemons.append(name)
+            continue
+        if getattr(daemon.machine, "paused", False):
+            saved.paused_daemons.append(name)
+        # ovn-controller is frozen anyway until its host has an `ovn-remote`.
+        is_held = daemon is node.ovn_controller and not node.ovn_controller.remote
+        if not daemon.is_responsive and not is_held:
+            saved.frozen_daemons.append(name)
+
+
+def _usual_daemons(node: Node) -> Iterator[tuple[str, LabDaemon[Any]]]:
+    """The node's daemons that a saved lab starts."""
     for name, daemon in node.daemons.items():
         if daemon.host is node and name not in node.other_daemons:
-            yield name, daemon.running
+            yield name, daemon
 
 
 def _is_kept(path: str, text: str) -> bool:
@@ -113,14 +138,7 @@ def _describe_device(network: Network, machine: Machine, device: Guest) -> Saved
         if device in bridge.ports:
             saved.bridge = _key_of(machine, own)
 
-    routing = device.stack.routing
-    static = [interface for interface in routing.addresses if interface not in routing.lifetimes]
-    saved.addresses = [str(interface) for interface in static]
-    for route in routing.added:
-        if route.origin not in ("dhcp", "ra"):
-            saved.routes.append(SavedRoute(str(route.network), str(route.via or ""), route.metric, route.origin))
-    saved.dhcp4 = device.stack.leases.v4 is not None
-    saved.dhcp6 = device.stack.leases.v6 is not None
+    describe_stack(device, saved)
 
     settings = describe(device.link).split()
     if isinstance(machine, Node) and not machine.running:
@@ -150,10 +168,11 @@ def _wiring_of(network: Network, machine: Machine, device: Guest, key: str) -> t
     return "dummy", "", 0
 
 
-def not_kept(network: Network) -> list[str]:
+def not_kept(network: Network, restarted_servers: Set[tuple[str, str]] = frozenset()) -> list[str]:
     """A phrase for each part of the network that a saved lab lacks.
 
-    Caches and open connections are never kept, and are not listed.
+    Caches and open connections are never kept, and are not listed. Neither are the `restarted_servers`, each of
+    which is the name of a VM and a port such as `tcp/80`.
     """
     lost: list[str] = []
     for name in network.shells():
@@ -162,7 +181,7 @@ def not_kept(network: Network) -> list[str]:
         lost += (
             f"the binary file {name}:{path}" for path, text in machine.shell.files.texts.items() if not _is_text(text)
         )
-        lost += _lost_in_devices(network, machine)
+        lost += _lost_in_devices(network, machine, restarted_servers)
         if isinstance(machine, Node):
             lost += _lost_in_daemons(machine)
     if network.underlay.cut or network.underlay.filtered:
@@ -170,18 +189,17 @@ def not_kept(network: Network) -> list[str]:
     return lost
 
 
-def _lost_in_devices(network: Network, machine: Machine) -> Iterator[str]:
+def _lost_in_devices(network: Network, machine: Machine, restarted_servers: Set[tuple[str, str]]) -> Iterator[str]:
     vm_names = {vm.namespace: vm.name for vm in network.vms.values() if vm.host == machine.name}
     for device in machine.guests.values():
         owner = vm_names.get(device.namespace, machine.name)
         ports = [f"tcp/{port}" for port in device.stack.tcp.servers]
         ports += (f"udp/{port}" for port, socket in device.stack.udp.bound.items() if socket.answer is not None)
+        ports = [port for port in ports if (owner, port) not in restarted_servers]
         if ports:
             yield f"the servers of {owner} on {', '.join(ports)}"
         if device.queue is not None:
             yield f"the qdisc of {device.name} on {owner}"
-        if device.name_servers:
-            yield f"the static DNS servers of {owner}"
 
 
 def _lost_in_daemons(node: Node) -> Iterator[str]:
@@ -191,14 +209,25 @@ def _lost_in_daemons(node: Node) -> Iterator[str]:
         for name in server.server.databases:
             if server.host is node and name not in (*KEPT_DATABASES, "_Server"):
                 yield f"the database {name} on {node.name}"
-    if not node.vswitchd.running:
+    if node.disk.is_full:
+        yield f"the full disk of {node.name}"
+    for name, daemon in _usual_daemons(node):
+        if daemon.words:
+            yield f"the options of {name} on {node.name}"
+    if not node.vswitchd.is_responsive:
+        if node.vswitchd.running:
+            yield f"the flows of the frozen ovs-vswitchd on {node.name}"
         return
     if not node.ovn_controller.running:
         yield f"the flows of {node.name} as its stopped ovn-controller left them"
+    elif node.agent.progress.applied_cfg >= 0 and (obstacle := obstacle_of(node)):
+        yield f"the flows of {node.name}, which may be outdated because {obstacle}"
     integration_bridge = node.ovn_controller.settings.get("ovn-bridge", "br-int")
     for bridge in node.switch.applied.bridges:
-        if bridge != integration_bridge and _has_own_flows(node, bridge):
-            yield f"the OpenFlow flows of {bridge} on {node.name}"
+        is_managed = bridge == integration_bridge
+        if bridge in node.vswitchd.edited_bridges or (not is_managed and _has_own_flows(node, bridge)):
+            which = "flows that were changed by hand in" if is_managed else "OpenFlow flows of"
+            yield f"the {which} {bridge} on {node.name}"
 
 
 def _has_own_flows(node: Node, bridge: str) -> bool:

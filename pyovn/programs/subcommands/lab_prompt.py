@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 
 from pyovn.cli.options import Options
 from pyovn.core.printable import printable
-from pyovn.lab.cloud import Cloud
+from pyovn.lab.compute import Compute
 from pyovn.lab.dry_run import DryRun
-from pyovn.lab.lab_file import resume
+from pyovn.lab.lab_file import read_saved, resume
 from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.page.encoding import PageError, decode
@@ -30,7 +30,7 @@ from pyovn.programs.subcommands.lab_terminal import agrees, progress, refuse
 if TYPE_CHECKING:
     from pyovn.programs.subcommands.lab_map import LabMap
 
-Use = Callable[[Cloud, Topology | None, Options], int]
+Use = Callable[[Compute, Topology | None, Options], int]
 """Uses a network that has started, and returns the exit status."""
 
 
@@ -57,10 +57,8 @@ def open_prompt(file: str, options: Options, use: Use) -> int:
 
 def open_saved(file: str, options: Options, use: Use) -> int:
     """Open the prompt on a saved lab. Returns the exit status."""
-    from pyovn.lab.saved.file import decode as decode_saved
-
     try:
-        lab = decode_saved(Path(file).read_bytes())
+        lab = read_saved(file)
         topology = None if lab.topology is None else read(written(lab.topology, as_yaml=False))
         network = resume(lab, progress)
     except (OSError, Mistake) as error:
@@ -96,7 +94,7 @@ def _use_real(topology: Topology, options: Options) -> int:
         return converse(network, topology, options)
 
 
-def converse(cloud: Cloud, topology: Topology | None, options: Options) -> int:
+def converse(cloud: Compute, topology: Topology | None, options: Options) -> int:
     """Run the lines from -c or the standard input, or prompt for them on a terminal."""
     progress()
     with closing(MappedPrompt(cloud, topology, write_file, is_watched="json" not in options)) as prompt:

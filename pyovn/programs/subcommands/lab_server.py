@@ -17,8 +17,9 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from pyovn.cli.options import Options
+from pyovn.command_io.ctl_client import time_of_day
 from pyovn.core.lab_files import ENVIRONMENT, LOG, PROMPT_SOCKET
-from pyovn.lab.cloud import Cloud
+from pyovn.lab.compute import Compute
 from pyovn.lab.mistake import Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.prompt import Prompt
@@ -34,6 +35,7 @@ from pyovn.programs.subcommands.lab_terminal import progress, refuse, say
 from pyovn.runtime.io.unixsocket import MAX_NAME
 
 MAX_REQUEST = 16 * 1024 * 1024
+MAX_CLOCK_LAG_S = 1.0
 UNEXPECTED = 2
 
 Start = Callable[[Use], int]
@@ -172,10 +174,17 @@ def _serve(start: Start, options: Options, on_ready: Callable[[Path], None]) -> 
 
 
 def _offer(
-    directory: LabDirectory, on_ready: Callable[[Path], None], cloud: Cloud, topology: Topology | None, options: Options
+    directory: LabDirectory,
+    on_ready: Callable[[Path], None],
+    cloud: Compute,
+    topology: Topology | None,
+    options: Options,
 ) -> int:
     assert isinstance(cloud, Network)
     progress()
+    cloud.time_of_day = time_of_day()
+    # The hosts' heartbeats still have the earlier date.
+    cloud.sync()
     with closing(MappedPrompt(cloud, topology, write_file)) as prompt:
         for line in options.all("command"):
             if status := run_line(prompt, line, options):
@@ -185,8 +194,15 @@ def _offer(
             _announce(served, options)
             on_ready(directory.path)
             # Nobody could reach or stop a lab whose directory has been removed.
-            served.relay.run(lambda: directory.is_intact)
+            served.relay.run(lambda: directory.is_intact, partial(_keep_up_with_the_date, cloud))
     return 0
+
+
+def _keep_up_with_the_date(network: Network) -> None:
+    """Simulated time stands still while no client is connected, but the next client compares it with its own clock."""
+    now = time_of_day()
+    if network.time_of_day < now - MAX_CLOCK_LAG_S:
+        network.time_of_day = now
 
 
 def _announce(served: LabSockets, options: Options) -> None:

@@ -13,6 +13,7 @@ from pyovn.cli.why.invocation import QuestionRun
 from pyovn.command_io import blocking, compiler
 from pyovn.command_io.ctl import connect, read_file
 from pyovn.command_io.ctl_client import time_of_day
+from pyovn.command_io.lab_shell import is_directed_to_lab, refusal_in_lab
 from pyovn.core.printable import printable
 
 TYPE_CHECKING = False
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
 
 INTERRUPTED = 130
 """The exit status as shells show it for SIGINT."""
+NO_ANSWER = 2
 DAEMON_TIMEOUT_S = 5
 MAX_PROGRESS = 79
 """A longer line might wrap, and could then not be erased."""
@@ -40,6 +42,8 @@ class ThisHost(HostAccess):
     patience_s = 0
 
     def read(self, name: str) -> str:
+        if name.startswith("/sys/") and is_directed_to_lab():
+            raise CommandError(f"{name} does not describe a simulated host")
         return read_file(name)
 
     def open_file(self, schema: ModuleType, name: str) -> tuple[Local, Copy]:
@@ -78,7 +82,9 @@ class ThisHost(HostAccess):
         if sys.stderr.isatty():
             print(f"\r{printable(text)[:MAX_PROGRESS]}\x1b[K", end="", file=sys.stderr, flush=True)
 
-    def system(self) -> System:
+    def system(self) -> System | None:
+        if is_directed_to_lab():
+            return None
         reach_packages()
         from pyovn.command_io.local_system import LocalSystem
 
@@ -114,6 +120,9 @@ def main(words: list[str]) -> int:
     """Run `pyovn why`; returns the exit status."""
     from pyovn.cli.why.ask import run
 
+    if "--probe" in words and is_directed_to_lab():
+        sys.stderr.write(refusal_in_lab(["why", *words]))
+        return NO_ANSWER
     return _run(run, words)
 
 

@@ -41,8 +41,8 @@ def _write(path, sections):
         config.write(file)
 
 
-def configure(central, *, distributes_floating_ips=False):
-    """Write neutron.conf."""
+def configure(central, *, distributes_floating_ips=False, remotes=_OVN):
+    """Write neutron.conf. `remotes` has the settings for both databases."""
     directory = central.directory
     general = {
         "auth_strategy": "noauth",
@@ -77,7 +77,7 @@ def configure(central, *, distributes_floating_ips=False):
         "ml2_type_flat": {"flat_networks": "public"},
         "ml2_type_vlan": {"network_vlan_ranges": "public:100:200"},
         "ovs": {"igmp_snooping_enable": True},
-        "ovn": _OVN | ovn | {"dns_servers": DNS_SERVER},
+        "ovn": remotes | ovn | {"dns_servers": DNS_SERVER},
     }
     _write(directory / "neutron.conf", sections)
 

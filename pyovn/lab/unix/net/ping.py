@@ -54,6 +54,9 @@ def ping(call: Call) -> Outcome:
         if "c" in options or run.count < MAX_COUNT:
             call.world.run_until(lambda: run.finished is not None, last)
 
+    def has_exited() -> bool:
+        return run.finished is not None
+
     def end() -> Outcome:
         run.finished = run.finished if run.finished is not None else call.world.now
         return Outcome(
@@ -61,7 +64,7 @@ def ping(call: Call) -> Outcome:
         )
 
     if jobs.in_background:
-        jobs.add(Job(f"ping {' '.join(call.words)}", end, finish, lambda: run.finished is not None))
+        jobs.add(Job(f"ping {' '.join(call.words)}", end, finish, has_exited, has_exited=has_exited))
         return Outcome()
     finish()
     return end()

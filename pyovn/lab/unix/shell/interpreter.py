@@ -389,7 +389,12 @@ class Interpreter:
                 raise ValueError(self._refused(name, error)) from None
         if name not in self.programs:
             return self._unknown(words, streams)
+        self.jobs.write_finished()
+        before = list(self.jobs.running)
         outcome = self.programs[name](words[1:], streams.namespace, "".join(streams.stdin))
+        for job in self.jobs.running:
+            if job not in before:
+                job.namespace = job.namespace or streams.namespace
         self.take(outcome, streams)
         return outcome.status
 

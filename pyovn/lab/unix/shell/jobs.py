@@ -23,6 +23,9 @@ class Job:
     is_done: Callable[[], bool] = lambda: False
     """Returns whether the job has exited by itself."""
     number: int = 0
+    namespace: str = ""
+    has_exited: Callable[[], bool] = lambda: False
+    """Like `is_done`, but also no further output can come."""
 
     @property
     def pid(self) -> int:
@@ -57,8 +60,24 @@ class Jobs:
         self.running.remove(job)
         return job.end()
 
+    def write_finished(self) -> None:
+        """Let the jobs that have exited write their redirected output. The rest of it stays for `fg`."""
+        for job in self.running:
+            if job.has_exited():
+                job.end = _returning(job.end())
+
+    def take_from(self, namespace: str) -> list[Job]:
+        """Remove the jobs of a network namespace, without ending them."""
+        taken = [job for job in self.running if job.namespace == namespace]
+        self.running = [job for job in self.running if job not in taken]
+        return taken
+
     def lines(self) -> Iterator[str]:
         """The output of `jobs`."""
         for job in self.running:
             mark = "+" if job is self.running[-1] else " "
             yield f"[{job.number}]{mark}  Running                 {job.line} &"
+
+
+def _returning(outcome: Outcome) -> Callable[[], Outcome]:
+    return lambda: outcome

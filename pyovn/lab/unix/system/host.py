@@ -76,7 +76,8 @@ def host_information(name: str, shell: Shell, now: Callable[[], float]) -> dict[
         if "s" in options:
             shell.clock_offset_s = _seconds_of(options.given["s"]) - now()
         seconds = f"{now() + shell.clock_offset_s:.0f}"
-        return seconds if options.operands else f"{seconds} s since the network began"
+        origin = "1970" if shell.clock_offset_s else "the network began"
+        return seconds if options.operands else f"{seconds} s since {origin}"
 
     def nsenter(words: list[str], namespace: str, stdin: str) -> Outcome:
         if len(words) < 2 or not words[0].startswith("--net=") or words[1].startswith("-"):
