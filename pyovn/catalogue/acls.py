@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fault import Fault, Row, fault_of
 from pyovn.catalogue.fix import Need, atom, nbctl
+from pyovn.catalogue.kinds import Kind
 from pyovn.logical.expression import And, Compare, Expression, Or
 from pyovn.logical.lexer import Token, spans
 from pyovn.logical.uses import match_uses, sets_in
@@ -90,7 +90,7 @@ def _sent_by(member: Token) -> str:
     return f"inport == {member.text}"
 
 
-def only_local_senders(acl: nb.ACL, group: str, need: Need | None = None) -> Evidence:
+def only_local_senders(acl: nb.ACL, group: str, need: Need | None = None) -> Fault:
     """The fault of an ACL whose `group` of senders has a member on another host than a receiver.
 
     `need` is the alternative for a cloud.
@@ -100,6 +100,6 @@ def only_local_senders(acl: nb.ACL, group: str, need: Need | None = None) -> Evi
     fix = nbctl("set", "ACL", acl.uuid, f"match={atom(by_address)}", advice="this relies on port security", need=need)
     if acl.action in ("drop", "reject"):
         fix = fix.but(guess="that the ACL should also block the senders on other hosts is a guess")
-    return evidence_of(
+    return fault_of(
         Kind.SENDER_GROUP, sentence, Row("ACL", acl.name or f"to-lport {acl.priority}", "match", acl.uuid), fix
     )

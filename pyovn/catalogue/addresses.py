@@ -11,9 +11,9 @@ from itertools import combinations
 from typing import NamedTuple
 
 from pyovn.catalogue.entries import address_fix
-from pyovn.catalogue.evidence import Evidence, Row
-from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fault import Fault, Row
 from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.kinds import Kind
 from pyovn.packet.address import parse_mac
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
@@ -65,7 +65,7 @@ class Holder(NamedTuple):
     """Its `addresses`, as they are configured."""
 
 
-def duplicate_fault(address: str, kept: Holder, other: Holder, new_ip: str = "") -> Evidence | None:
+def duplicate_fault(address: str, kept: Holder, other: Holder, new_ip: str = "") -> Fault | None:
     """The fault of two ports of a switch that have the same address, unless they may.
 
     The fix takes it from `other`, which gets `new_ip` in place of an IP address.
@@ -76,7 +76,7 @@ def duplicate_fault(address: str, kept: Holder, other: Holder, new_ip: str = "")
     column = Row("Logical_Switch_Port", other.name, "addresses")
     fix = address_fix(other.name, other.entries, new_ip if is_ip else Blank("MAC"), instead_of=address)
     sentence = both_have(address, kept.name, other.name)
-    return Evidence(sentence, column, (fix,) if fix else (), kind=Kind.DUPLICATE_ADDRESS, is_fault=True)
+    return Fault(sentence, column, (fix,) if fix else (), kind=Kind.DUPLICATE_ADDRESS, is_row_wrong=True)
 
 
 def _is_parent(parent: Holder, child: Holder) -> bool:

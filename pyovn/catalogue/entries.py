@@ -1,4 +1,4 @@
-"""Edits the `addresses` or `port_security` of a switch port for a fix.
+"""Changes one entry of a list for a fix, and keeps the others.
 
 `lsp-set-addresses` and `lsp-set-port-security` replace the whole column, so a fix must repeat every entry that it does
 not change. Pass the entries as they are configured, with keywords such as `dynamic`.
@@ -6,9 +6,9 @@ not change. Pass the entries as they are configured, with keywords such as `dyna
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
-from pyovn.catalogue.fix import Blank, Fix, joined, nbctl
+from pyovn.catalogue.fix import Blank, Fix, address_atom, atom, joined, nbctl
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import canonical_ip, parse_address_list, split_words
 
@@ -47,6 +47,17 @@ def address_fix(port: str, entries: Sequence[str], new: str, *, instead_of: str)
     if not entries_listing(entries, instead_of):
         return None
     return nbctl("lsp-set-addresses", port, *with_address(entries, new, instead_of=instead_of))
+
+
+def network_replacement(port: str, old: str, new: str) -> Fix:
+    """The command that replaces one of the `networks` of a router port."""
+    table = "Logical_Router_Port"
+    return nbctl("add", table, port, "networks", address_atom(new), "--", "remove", table, port, "networks", atom(old))
+
+
+def with_member(entries: Iterable[str], new: str, *, instead_of: str) -> str:
+    """A setting whose entries are separated by commas, with one of them replaced."""
+    return joined(",", dict.fromkeys(new if entry == instead_of else entry for entry in entries))
 
 
 def _canonical(word: str) -> str:

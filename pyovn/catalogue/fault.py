@@ -1,37 +1,151 @@
-"""The kinds of faults that several tools report."""
+"""The one type of a fault, whichever daemon or tool finds it: in a row, on a host, on a packet's path or by a probe.
+
+Each finder fills in the fields that it knows, and the printers read only this type.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from enum import Enum
+from typing import Any
+
+from pyovn.catalogue.fix import Fix, chained, line_of
+from pyovn.catalogue.kinds import Kind
+from pyovn.core.value import Value, replace
 
 
-class Kind(Enum):
-    """Each value is the description in pyovn-checks(7)."""
+class Fate(Enum):
+    """The meaning of a fault for its packets. `explain/verdict.py` turns it into a verdict."""
 
-    TUNNEL_TYPE = "Two hosts have no tunnel type in common."
-    TRANSPORT_ZONE = "Two hosts have no transport zone in common."
-    ADDRESS_FAMILY = "One host has only IPv4 tunnel endpoints, and another only IPv6 ones."
-    LOOPBACK_ENDPOINT = "A tunnel endpoint is a loopback address, and another host's is not."
-    TUNNEL_KEY = "The tunnel key of a switch, router or port is too large for VXLAN."
-    BRIDGE_MAPPING = "A host maps no bridge to a physical network that it needs."
-    MISSING_BRIDGE = "A bridge mapping names a bridge that does not exist."
-    MISSING_LOCALNET = "The switch by which a gateway's traffic should leave has no localnet port."
-    UNCLAIMED_PORT = "None of the hosts to which a gateway or VM is assigned has bound it."
-    CHANGED_HOSTNAME = "Ports request a host by a name that has gained or lost its domain."
-    TWO_OWNERS = "Two VMs, routers or floating IPs answer for one IP or MAC address on a physical network."
-    DUPLICATE_ADDRESS = "Two ports of one switch have the same IP or MAC address."
-    REQUESTED_CHASSIS = "A port's requested-chassis excludes the host that has its interface or its parent port."
-    MISSING_INTERFACE = "No host has claimed a VM's port. Its interface may lack the port's name as its iface-id."
-    INTERFACE_VERSION = "The iface-id-ver of an interface is not that of its port."
-    REMOTE_PORT = "A port of another availability zone has no host."
-    TRANSIT_GATEWAY = "A distributed router has no gateway chassis on a transit switch."
-    BFD_WITHOUT_HOST = "A BFD session is on a router port that has no gateway chassis."
-    FORBIDDEN_VIRTUAL_IP = "The port security of a virtual port's parents does not allow its address."
-    SENDER_GROUP = "A to-lport ACL selects senders by a port group, which has only the members on the receiver's host."
-    UNMAPPED_BACKEND = (
-        "A backend of a VIP with a health check has no entry in ip_port_mappings, or one for another port."
-    )
-    PROBE_SOURCE = "The source of a backend's health checks is not a free address of its subnet."
-    MISSING_TYPE = "A port has the options of a localnet or router port, but not its type."
-    OUTPUT_PORT = "The output_port of a static route is not a port of its router."
-    MAC_ADDRESS = "A VM has another MAC address than its port."
+    LOST = "the packets get no further"
+    PERHAPS_LOST = "the packets cannot be followed any further, but may still arrive"
+    AT_RISK = "the packets may be lost, but none arrives because of this"
+    UNKNOWN = "the packets may be lost or arrive, whatever the logical flows say"
+    UNMODELLED = "like UNKNOWN, but the twin can decide it"
+    ARRIVES = "the packets have arrived in the twin"
+
+
+class Row(Value, frozen=True):
+    """A column of a database row. A host is its Chassis row."""
+
+    table: str
+    """The table, such as `ACL`."""
+    name: str
+    """The row's name, or another recognizable description."""
+    column: str
+    """The column whose value matters."""
+    uuid: str = ""
+    """The row's UUID, if it is known."""
+
+
+class Fault(Value, frozen=True):
+    """Something that is wrong, or a reason why the fate of some packets is not known."""
+
+    sentence: str
+    row: Row | None = None
+    remedy: tuple[Fix, ...] = ()
+    """The commands of the needed change."""
+    fate: Fate = Fate.LOST
+    packets: tuple[Any, ...] = ()
+    """The packets concerned, as `Box`es of `diagnostics/engine/reach/space.py`. Empty means all those that were
+    asked about.
+    """
+    missing: str = ""
+    """The fact about the outside that would decide their fate."""
+    kind: Kind | None = None
+    """The entry of pyovn-checks(7), if a check of the catalogue has found it."""
+    is_row_wrong: bool = False
+    """Whether the row is wrong whatever the packet. The end of a trace may instead be the consequence of
+    another fault.
+    """
+    alternatives: tuple[Fault, ...] = ()
+    """Other explanations of the same loss. If there are any, this one is among them, and a test tries their fixes in
+    this order.
+    """
+    is_about_fork: bool = False
+    """Whether the doubt is that a fork of OVN would have compiled other flows."""
+    evidence: str = ""
+    """The observation on a host or by a probe that shows the fault."""
+    advice: str = ""
+    """The way to repair it, if no command is known."""
+    next_step: Fix | None = None
+    """A command that repairs nothing, but shows more."""
+    port: str = ""
+    """The logical port, if a fault of a host concerns only one."""
+    network: str = ""
+    """The physical network, if a fault of a host concerns only one."""
+    peer: str = ""
+    """The remote endpoint, if a fault of a host concerns only the tunnel to it."""
+    blamed: Row | None = None
+    """The row that has to change, if that is not the `row` at which a check has found the fault."""
+    unknown: str = ""
+    """The key or value, if the only mistake is that this release does not know it."""
+    is_warning: bool = False
+    """Whether this can be normal, such as a row that has no effect yet. A warning changes no exit status."""
+    is_symptom: bool = False
+    """Whether it shows only that a daemon has not done its work. Its fix is the last resort."""
+    is_in_switch: bool = False
+    """Whether a host's switch loses probes, for a reason that they do not show."""
+
+    @property
+    def text(self) -> str:
+        """The sentence after the table and the name of its row."""
+        return f"{self.row.table} {self.row.name}: {self.sentence}" if self.row else self.sentence
+
+    @property
+    def table(self) -> str:
+        return self.row.table if self.row else ""
+
+    @property
+    def uuid(self) -> str:
+        return self.row.uuid if self.row else ""
+
+    @property
+    def fix(self) -> Fix | None:
+        """The remedy as one command line."""
+        return chained(*self.remedy) if self.remedy else None
+
+    def with_fix(self, fix: Fix | None) -> Fault:
+        return replace(self, remedy=(fix,) if fix else ())
+
+    def with_row(self, **fields: str) -> Fault:
+        """The fault with some other fields of its `Row`."""
+        assert self.row is not None
+        return replace(self, row=replace(self.row, **fields))
+
+    @property
+    def is_lost(self) -> bool:
+        return self.fate is Fate.LOST
+
+
+def lost_if(is_certain: object) -> Fate:
+    return Fate.LOST if is_certain else Fate.PERHAPS_LOST
+
+
+def doubt(
+    sentence: str, packets: Iterable[Any], *, fate: Fate = Fate.UNKNOWN, missing: str = "", row: Row | None = None
+) -> Fault:
+    """The statement that the logical flows do not decide the fate of some packets."""
+    return Fault(sentence, row, fate=fate, packets=tuple(packets), missing=missing)
+
+
+def fault_of(kind: Kind, sentence: str, row: Row, fix: Fix) -> Fault:
+    """The result of a check of the catalogue."""
+    return Fault(sentence, row, (fix,), kind=kind, is_row_wrong=True)
+
+
+def row_fault(
+    table: str, name: str, sentence: str, fix: Fix | None = None, uuid: str = "", *, column: str = "", **fields: Any
+) -> Fault:
+    """A mistake in a row, which `pyovn problems` lists. `name` is the row's UUID if it has none."""
+    return Fault(sentence, Row(table, name, column, uuid), (fix,) if fix else (), is_row_wrong=True, **fields)
+
+
+def by_row(faults: Iterable[Fault]) -> list[Fault]:
+    """Sort faults by the table and the name of their rows."""
+
+    def key(fault: Fault) -> tuple[str, ...]:
+        name = fault.row.name if fault.row else ""
+        return fault.table, name, fault.sentence, *map(line_of, fault.remedy), fault.uuid
+
+    return sorted(faults, key=key)

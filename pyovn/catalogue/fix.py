@@ -6,8 +6,8 @@ of this module:
   values.
 - A fix is not printed if no value can work for one of its blanks (`offered`).
 
-Words and fixes are strings, so that they can be printed and compared. Join words with `+`, because an f-string loses
-their kind.
+A fix is a value, and only `line_of` and `labelled` make text of it: an f-string raises `TypeError`. Its words are
+strings. Join a blank or a guess to other text with `+`, because an f-string loses its kind.
 """
 
 from __future__ import annotations
@@ -68,6 +68,10 @@ class Guess(Word):
         return guess
 
 
+class Variable(str):
+    """A word that the shell expands, such as `$EDITOR`. It is printed without quotes."""
+
+
 def _parts(text: str) -> tuple[str, ...]:
     return text.parts if type(text) is Word else (text,)
 
@@ -116,6 +120,13 @@ def atom(text: str) -> str:
     return text if _PLAIN_ATOM.fullmatch(text) else _in_quotes(text)
 
 
+def address_atom(text: str) -> str:
+    """Like `atom`, but a blank gets quotes too. A column's value needs them if it has a colon, as a MAC or IPv6 address
+    has.
+    """
+    return _in_quotes(text) if blanks_of([text]) else atom(text)
+
+
 class Need(Value, frozen=True):
     """A change that would let the traffic pass."""
 
@@ -138,7 +149,11 @@ class Details(NamedTuple):
     """All that a fix has besides its words."""
 
     host: str = ""
-    """The host on which to run the command."""
+    """The machine on which to run the command: its name, or a description if there are several or it is not known.
+    Empty for the machine on which the tool runs.
+    """
+    is_host_implied: bool = False
+    """Whether the text around the command tells its host, so that its comment need not."""
     advice: str = ""
     """A comment for the end of the line."""
     notes: tuple[str, ...] = ()
@@ -156,27 +171,44 @@ class Details(NamedTuple):
     """The arguments of `ovn-nbctl` that have the same effect, if they differ from the command's own."""
     shell: str = ""
     """Further text for the shell that follows the words, such as a pipe."""
+    then: tuple[Fix, ...] = ()
+    """Further commands for the same machine, each of which runs if the one before it has succeeded."""
 
 
-class Fix(Word):
-    """A command line that would repair a fault."""
+class Fix:
+    """A command that would repair a fault. One without words has only advice."""
 
-    words: tuple[str, ...]
-    """The program and its arguments."""
-    details: Details
+    __slots__ = ("details", "words")
 
-    def __new__(cls, words: Iterable[object], **settings: Any) -> Fix:
+    def __init__(self, words: Iterable[object], **settings: Any) -> None:
         details = Details(**settings)
         texts = tuple(word if isinstance(word, str) else str(word) for word in words)
         if details.joins:
             texts, details = _without_guesses(texts, details)
-        line = shlex.join(texts) + details.shell
-        if comments := list(_comments(texts, details)):
-            line += "  # " + "; ".join(comments)
-        fix = super().__new__(cls, line)
-        fix.words = texts
-        fix.details = details
-        return fix
+        self.words: tuple[str, ...] = texts
+        """The program and its arguments."""
+        self.details: Details = details
+
+    def _identity(self) -> tuple[object, ...]:
+        details = self.details
+        return self.words, details.host, details.advice, details.shell, details.then
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Fix) and self._identity() == other._identity()
+
+    def __hash__(self) -> int:
+        return hash(self._identity())
+
+    def __repr__(self) -> str:
+        return f"Fix({line_of(self)!r})"
+
+    def __str__(self) -> str:
+        raise TypeError(f"{self!r} would lose its blanks and guesses as a string; print it with line_of or labelled")
+
+    @property
+    def steps(self) -> tuple[Fix, ...]:
+        """This command alone, and those that follow it."""
+        return (self.but(then=()), *self.details.then) if self.details.then else (self,)
 
     def but(self, **settings: Any) -> Fix:
         """The same command with other details."""
@@ -188,11 +220,17 @@ class Fix(Word):
         if change is not None:
             change = tuple(_rewritten(word, rewrite) for word in change)
         words = (_rewritten(word, rewrite) for word in self.words)
-        return Fix(words, **self.details._asdict() | {"change": change, "advice": rewrite(self.details.advice)})
+        then = tuple(step.rewritten(rewrite) for step in self.details.then)
+        changed = {"change": change, "advice": rewrite(self.details.advice), "then": then}
+        return Fix(words, **self.details._asdict() | changed)
+
+    @property
+    def program(self) -> str:
+        return self.words[0] if self.words else ""
 
     @property
     def is_nbctl(self) -> bool:
-        return self.words[0] == NBCTL
+        return self.program == NBCTL
 
     @property
     def change(self) -> tuple[str, ...] | None:
@@ -210,10 +248,10 @@ class Fix(Word):
         return self.change is not None and not blanks_of(self.change)
 
 
-def _marked_parts(texts: Iterable[str]) -> Iterator[Word]:
+def _marked_parts(texts: Iterable[Fix | str]) -> Iterator[Word]:
     for text in texts:
         if isinstance(text, Fix):
-            yield from _marked_parts(text.words)
+            yield from _marked_parts((*text.words, *text.details.then))
         elif type(text) is Word:
             yield from _marked_parts(text.parts)
         elif isinstance(text, Word):
@@ -231,71 +269,109 @@ def _without_guesses(words: Sequence[str], details: Details) -> tuple[tuple[str,
     return tuple(blanked), details._replace(advice=advice)
 
 
-def _comments(words: Sequence[str], details: Details) -> Iterator[str]:
-    if details.host:
-        yield f"on {details.host}"
-    choices = {str(part): part.choices for part in _marked_parts(words) if isinstance(part, Blank) and part.choices}
+def _comments(fix: Fix) -> Iterator[str]:
+    if fix.details.host and not fix.details.is_host_implied:
+        yield f"on {fix.details.host}"
+    choices = {str(part): part.choices for part in _marked_parts([fix]) if isinstance(part, Blank) and part.choices}
     for name, values in choices.items():
         yield f"{name} is one of {some_of(values)}" if len(values) > 1 else f"{name} can only be {values[0]}"
-    if details.advice:
-        yield details.advice
+    yield from (step.details.advice for step in fix.steps if step.details.advice)
 
 
-def blanks_of(texts: Iterable[str]) -> tuple[str, ...]:
+def _for_shell(word: str) -> str:
+    return word if isinstance(word, Variable) else shlex.quote(word)
+
+
+def line_of(fix: Fix) -> str:
+    """A fix for the shell, with its host, the values of its blanks and its advice as a comment.
+
+    The caller prints its guesses too. `labelled` has them in the same line.
+    """
+    commands = " && ".join(" ".join(map(_for_shell, step.words)) + step.details.shell for step in fix.steps)
+    comment = "; ".join(_comments(fix))
+    return f"{commands}  # {comment}".lstrip() if comment else commands
+
+
+def parse_line(line: str, blanks: Collection[str] = ()) -> Fix:
+    """The fix in a line that a daemon has stored or sent. Its whole comment becomes advice."""
+    text, _, advice = line.partition("  # ")
+    try:
+        words = shlex.split(text)
+    except ValueError:
+        return only_advice(line)
+    if blanks:
+        words = [with_blanks(word, *blanks) for word in words]
+    return Fix(words, advice=advice, is_northbound=words[:1] == [NBCTL])
+
+
+def labelled(fix: Fix | None) -> str:
+    """A fix for an output that has only one line for it: with its guesses as a comment, or empty if it may not be
+    printed.
+    """
+    if fix is None or not offered([fix]):
+        return ""
+    return "  # ".join([line_of(fix), *guesses_of([fix])])
+
+
+def blanks_of(texts: Iterable[Fix | str]) -> tuple[str, ...]:
     """The placeholders in some fixes or words."""
     return tuple(dict.fromkeys(str(part) for part in _marked_parts(texts) if isinstance(part, Blank)))
 
 
-def guesses_of(fixes: Collection[str]) -> tuple[str, ...]:
+def guesses_of(fixes: Collection[Fix]) -> tuple[str, ...]:
     """A sentence for each guess on which some fixes rest."""
-    sentences = [part.details.guess for part in fixes if isinstance(part, Fix) and part.details.guess]
+    sentences = [step.details.guess for fix in fixes for step in fix.steps if step.details.guess]
     sentences += (f"{part} is a guess: {part.reason}" for part in _marked_parts(fixes) if isinstance(part, Guess))
     return tuple(dict.fromkeys(sentences))
 
 
-def notes_of(fixes: Iterable[str]) -> list[str]:
+def notes_of(fixes: Iterable[Fix]) -> list[str]:
     """The notes of some fixes, without repetitions."""
-    return list(dict.fromkeys(note for fix in fixes if isinstance(fix, Fix) for note in fix.details.notes))
+    return list(dict.fromkeys(note for fix in fixes for note in fix.details.notes))
 
 
-def offered(fixes: Sequence[str]) -> tuple[str, ...]:
+def offered(fixes: Sequence[Fix]) -> tuple[Fix, ...]:
     """The commands of a fix if it may be printed, and otherwise none."""
     has_hopeless_blank = any(isinstance(part, Blank) and part.choices == () for part in _marked_parts(fixes))
-    joins_by_guess = any(isinstance(fix, Fix) and fix.details.joins and fix.details.guess for fix in fixes)
+    joins_by_guess = any(fix.details.joins and fix.details.guess for fix in fixes)
     return () if has_hopeless_blank or joins_by_guess else tuple(fixes)
 
 
-def labelled(fix: str) -> str:
-    """A fix for an output that has only one line for it: with its guesses as a comment, or empty if it may not be
-    printed.
-    """
-    if not offered([fix]):
-        return ""
-    return "  # ".join([fix, *guesses_of([fix])])
-
-
-def is_testable(fixes: Sequence[str]) -> bool:
+def is_testable(fixes: Sequence[Fix]) -> bool:
     """Whether there are commands, and all can be tried on a copy of the databases."""
-    return bool(fixes) and all(isinstance(fix, Fix) and fix.is_testable for fix in fixes)
+    return bool(fixes) and all(fix.is_testable for fix in fixes)
 
 
-def is_certain(fixes: Sequence[str]) -> bool:
+def is_certain(fixes: Sequence[Fix]) -> bool:
     """Whether there are commands, and none needs a value from the user or rests on a guess.
 
     A cloud's command may still have a blank that its note explains.
     """
-    has_blanks = any(blanks_of([fix]) and not is_testable([fix]) for fix in fixes)
+    has_blanks = any(blanks_of([fix]) and not fix.is_testable for fix in fixes)
     return bool(fixes) and not has_blanks and not guesses_of(fixes)
 
 
-def northbound_changes(fixes: Iterable[str]) -> list[Fix]:
+def northbound_changes(fixes: Iterable[Fix]) -> list[Fix]:
     """Those of some fixes that change the northbound database, directly or through a cloud."""
-    return [fix for fix in fixes if isinstance(fix, Fix) and fix.details.is_northbound]
+    return [fix for fix in fixes if fix.details.is_northbound]
 
 
-def as_seen_on(host: str, fix: str) -> str:
+def as_seen_on(host: str, fix: Fix) -> Fix:
     """A fix for a user who is on this host."""
-    return fix.but(host="") if isinstance(fix, Fix) and fix.details.host == host else fix
+    return fix.but(host="") if fix.details.host == host else fix
+
+
+def chained(first: Fix, *others: Fix, **settings: Any) -> Fix:
+    """Several commands for one machine, as one fix. It has the details of the first, apart from these settings."""
+    if not others and not settings:
+        return first
+    then = tuple(step for fix in others for step in fix.steps)
+    return first.but(then=(*first.details.then, *then), **settings)
+
+
+def only_advice(advice: str) -> Fix:
+    """A comment in place of a command, because none is safe."""
+    return Fix((), advice=advice)
 
 
 def command(*words: object, **settings: Any) -> Fix:

@@ -6,9 +6,9 @@ from collections.abc import Callable, Collection, Sequence
 from ipaddress import IPv4Interface, IPv6Interface, ip_address
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fault import Fault, Row, fault_of
 from pyovn.catalogue.fix import Blank, Fix, Guess, atom, joined, nbctl
+from pyovn.catalogue.kinds import Kind
 
 
 class Backend(NamedTuple):
@@ -26,22 +26,22 @@ class Backend(NamedTuple):
     """The name of the port on that switch that has an address; empty if none has."""
 
 
-def unmapped_backend(backend: Backend) -> Evidence:
+def unmapped_backend(backend: Backend) -> Fault:
     """The fault of a backend without an entry."""
     sentence = (
         f"the backend {backend.address} gets no traffic, because its VIP has a health check and ip_port_mappings has "
         "no entry for it"
     )
-    return evidence_of(Kind.UNMAPPED_BACKEND, sentence, backend.balancer, _mapping_fix(backend))
+    return fault_of(Kind.UNMAPPED_BACKEND, sentence, backend.balancer, _mapping_fix(backend))
 
 
-def mapped_to_other_port(backend: Backend, named: str) -> Evidence:
+def mapped_to_other_port(backend: Backend, named: str) -> Fault:
     """The fault of a backend whose entry names a port that does not have its address."""
     sentence = f"ip_port_mappings has {named} for the backend {backend.address}, whose port is {backend.port}"
-    return evidence_of(Kind.UNMAPPED_BACKEND, sentence, backend.balancer, _mapping_fix(backend))
+    return fault_of(Kind.UNMAPPED_BACKEND, sentence, backend.balancer, _mapping_fix(backend))
 
 
-def unusable_source(backend: Backend, source: str, rival: str) -> Evidence | None:
+def unusable_source(backend: Backend, source: str, rival: str) -> Fault | None:
     """The fault if the probes' `source` is not free.
 
     `rival` is a port that needs this address, and loses it to the ARP responder.
@@ -51,7 +51,7 @@ def unusable_source(backend: Backend, source: str, rival: str) -> Evidence | Non
         return None
     reason = reason or f"the address of {rival}, which its neighbors then cannot reach"
     sentence = f"the health checks of {backend.address} come from {source}, which is {reason}"
-    return evidence_of(Kind.PROBE_SOURCE, sentence, backend.balancer, _mapping_fix(backend))
+    return fault_of(Kind.PROBE_SOURCE, sentence, backend.balancer, _mapping_fix(backend))
 
 
 def unanswerable(source: str, own: Collection[str], routers: Sequence[IPv4Interface | IPv6Interface]) -> str:

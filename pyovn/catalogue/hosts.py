@@ -7,9 +7,9 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from difflib import get_close_matches
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fault import Fault, Row, fault_of
 from pyovn.catalogue.fix import Blank, Fix, Guess, command, joined, nbctl, setting_fix
+from pyovn.catalogue.kinds import Kind
 from pyovn.core.listing import some_of
 from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.schemas import sb
@@ -83,7 +83,7 @@ def similar_network(network: str, known: Iterable[str]) -> str:
 
 def unmapped(
     host: Host, localnets: Mapping[str, str], hosts: Sequence[Host], unused: Sequence[str] = (), stated: str = ""
-) -> Evidence | None:
+) -> Fault | None:
     """The fault if a host maps none of a switch's physical networks.
 
     `localnets` has the localnet port of each. `unused` are the networks that the host maps, but that no localnet port
@@ -104,7 +104,7 @@ def unmapped(
         fix = mapping_fix(
             host.title, mapped | {Blank("NETWORK"): Blank("BRIDGE")}, "with the one that this host is attached to"
         )
-        return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, fix)
+        return fault_of(Kind.BRIDGE_MAPPING, sentence, column, fix)
     ((network, port),) = localnets.items()
     sentence = f"{host.title} maps no bridge to the physical network {network or '(none is named)'} of {port}"
     usual = next((other.mappings[network] for other in hosts if network in other.mappings), "")
@@ -119,7 +119,7 @@ def unmapped(
             meant = as_similar_name(close, "NETWORK")
         else:
             meant = Blank("NETWORK", usable or None)
-        return evidence_of(
+        return fault_of(
             Kind.BRIDGE_MAPPING, sentence, Row("Logical_Switch_Port", port, "options"), network_fix(port, meant)
         )
     if similar_network(network, unused):
@@ -127,9 +127,7 @@ def unmapped(
     # A bridge that is already mapped would join two physical networks.
     bridge = Guess(usual, "BRIDGE", "other hosts use it") if usual and usual not in mapped.values() else Blank("BRIDGE")
     advice = "" if usual or not mapped else f"or correct options:network_name of {port}"
-    return evidence_of(
-        Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}, advice)
-    )
+    return fault_of(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}, advice))
 
 
 def _networks_for_another_segment(host: Host, segments: Collection[str], hosts: Sequence[Host]) -> set[str]:
@@ -144,7 +142,7 @@ def _networks_for_another_segment(host: Host, segments: Collection[str], hosts: 
     return networks
 
 
-def _misspelled_mapping(host: Host, network: str, port: str, unused: Sequence[str]) -> Evidence:
+def _misspelled_mapping(host: Host, network: str, port: str, unused: Sequence[str]) -> Fault:
     misspelled = similar_network(network, unused)
     bridge = Guess(host.mappings[misspelled], "BRIDGE", f"it is mapped to {misspelled}")
     renamed = {name: own for name, own in host.mappings.items() if name != misspelled} | {network: bridge}
@@ -152,10 +150,10 @@ def _misspelled_mapping(host: Host, network: str, port: str, unused: Sequence[st
         f"{host.title} maps no bridge to the physical network {network} of {port}, but one to {misspelled}, "
         "which no port names"
     )
-    return evidence_of(Kind.BRIDGE_MAPPING, sentence, host.column("other_config"), mapping_fix(host.title, renamed))
+    return fault_of(Kind.BRIDGE_MAPPING, sentence, host.column("other_config"), mapping_fix(host.title, renamed))
 
 
-def missing_bridge(host: Host, network: str, existing: Iterable[str] = ()) -> Evidence:
+def missing_bridge(host: Host, network: str, existing: Iterable[str] = ()) -> Fault:
     """The fault of a mapping to a bridge that does not exist.
 
     It may be a misspelling of one of the `existing` names.
@@ -165,4 +163,4 @@ def missing_bridge(host: Host, network: str, existing: Iterable[str] = ()) -> Ev
     for meant in get_close_matches(bridge, set(existing) - set(host.mappings.values()), 1, 0.8):
         fix = mapping_fix(host.title, host.mappings | {network: as_similar_name(meant, "BRIDGE")})
     sentence = f"{host.title} has no bridge {bridge} for the physical network {network}"
-    return evidence_of(Kind.MISSING_BRIDGE, sentence, host.column("other_config"), fix)
+    return fault_of(Kind.MISSING_BRIDGE, sentence, host.column("other_config"), fix)

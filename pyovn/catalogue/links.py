@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fault import Fault, Row, fault_of
 from pyovn.catalogue.fix import nbctl
+from pyovn.catalogue.kinds import Kind
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
@@ -12,7 +12,7 @@ ROUTE = "Logical_Router_Static_Route"
 _TYPE_OF_OPTION = {SwitchPortOptions.network_name: "localnet", SwitchPortOptions.router_port: "router"}
 
 
-def missing_type(row: nb.LogicalSwitchPort, title: str = "") -> Evidence | None:
+def missing_type(row: nb.LogicalSwitchPort, title: str = "") -> Fault | None:
     """The fault of a port that has the options of a localnet or router port, but not its type.
 
     It must not be bound to a host.
@@ -21,7 +21,7 @@ def missing_type(row: nb.LogicalSwitchPort, title: str = "") -> Evidence | None:
         if option in row.options and row.type not in (kind, "l2gateway", "switch", "remote"):
             sentence = f"{title or row.name} has options:{option}, but not the type {kind}"
             column = Row("Logical_Switch_Port", row.name, "type", row.uuid)
-            return evidence_of(Kind.MISSING_TYPE, sentence, column, nbctl("lsp-set-type", row.name, kind, joins=True))
+            return fault_of(Kind.MISSING_TYPE, sentence, column, nbctl("lsp-set-type", row.name, kind, joins=True))
     return None
 
 
@@ -35,7 +35,7 @@ def route_options(table: str, policy: str | None = None) -> list[str]:
     return options
 
 
-def foreign_output_port(route: nb.LogicalRouterStaticRoute, router: str, record: str, *, is_shared: bool) -> Evidence:
+def foreign_output_port(route: nb.LogicalRouterStaticRoute, router: str, record: str, *, is_shared: bool) -> Fault:
     """The fault of a route whose `output_port` is not a port of its router.
 
     `record` is the router as ovn-nbctl accepts it. If another router has the same row (`is_shared`), this one gets a
@@ -48,6 +48,4 @@ def foreign_output_port(route: nb.LogicalRouterStaticRoute, router: str, record:
     else:
         fix = nbctl("clear", ROUTE, route.uuid, "output_port")
     column = Row(ROUTE, f"{router} {route.ip_prefix}", "output_port", route.uuid)
-    return evidence_of(
-        Kind.OUTPUT_PORT, f"its output_port {route.output_port} is not a port of this router", column, fix
-    )
+    return fault_of(Kind.OUTPUT_PORT, f"its output_port {route.output_port} is not a port of this router", column, fix)

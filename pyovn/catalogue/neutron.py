@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fault import Fault, Row
 from pyovn.catalogue.fix import Guess, Rewrite, atom, nbctl
 from pyovn.core.listing import some_of
 from pyovn.schemas import nb
@@ -30,7 +30,7 @@ def _is_of_service(port: nb.LogicalSwitchPort) -> bool:
     return port.external_ids.get(_OWNER, "").startswith(_SERVICE_OWNERS)
 
 
-def forbidden_fixed_ip(port: nb.LogicalSwitchPort, mac: str, address: str) -> Evidence | None:
+def forbidden_fixed_ip(port: nb.LogicalSwitchPort, mac: str, address: str) -> Fault | None:
     """The fault if the addresses that port security has refused are the port's own in Neutron."""
     if address not in fixed_ips(port) or not any(entry.startswith(mac) for entry in port.addresses):
         return None
@@ -40,7 +40,7 @@ def forbidden_fixed_ip(port: nb.LogicalSwitchPort, mac: str, address: str) -> Ev
     )
     need = Rewrite("update the port in any way, for example its description")
     fix = nbctl("lsp-set-port-security", port.name, *port.port_security, f"{mac} {address}", need=need)
-    return Evidence(sentence, Row(_PORT, port.name, "port_security", port.uuid), (fix,), is_fault=True)
+    return Fault(sentence, Row(_PORT, port.name, "port_security", port.uuid), (fix,), is_row_wrong=True)
 
 
 def expected_groups(port: nb.LogicalSwitchPort) -> list[str]:
@@ -50,16 +50,16 @@ def expected_groups(port: nb.LogicalSwitchPort) -> list[str]:
     return ["pg_" + group_id.replace("-", "_") for group_id in port.external_ids.get(SECURITY_GROUPS, "").split()]
 
 
-def missing_member(port: nb.LogicalSwitchPort, group: nb.PortGroup) -> Evidence:
+def missing_member(port: nb.LogicalSwitchPort, group: nb.PortGroup) -> Fault:
     """The fault that one of a port's `expected_groups` lacks it."""
     group_id = group.name.removeprefix("pg_").replace("_", "-")
     sentence = f"{port.name} has security group {group_id} in Neutron, but that port group in OVN lacks it"
     need = Rewrite("remove the security group from the port, and add it again")
     fix = nbctl("add", "Port_Group", group.name, "ports", port.uuid, need=need)
-    return Evidence(sentence, Row("Port_Group", group.name, "ports", group.uuid), (fix,), is_fault=True)
+    return Fault(sentence, Row("Port_Group", group.name, "ports", group.uuid), (fix,), is_row_wrong=True)
 
 
-def misdirected_floating_ip(rule: nb.NAT, port: nb.LogicalSwitchPort) -> Evidence | None:
+def misdirected_floating_ip(rule: nb.NAT, port: nb.LogicalSwitchPort) -> Fault | None:
     """The fault if a floating IP leads to an address that its port does not have."""
     own = [address for address in fixed_ips(port) if ":" not in address]
     # A floating IP keeps working if its fixed IP becomes an address pair.
@@ -74,7 +74,7 @@ def misdirected_floating_ip(rule: nb.NAT, port: nb.LogicalSwitchPort) -> Evidenc
     need = Rewrite(f"disassociate the floating IP and associate it again, or {_SYNC}")
     fix = nbctl("set", "NAT", rule.uuid, "logical_ip=" + atom(address), need=need)
     row = Row("NAT", f"{rule.type} {rule.external_ip}", "logical_ip", rule.uuid)
-    return Evidence(sentence, row, (fix,), is_fault=True)
+    return Fault(sentence, row, (fix,), is_row_wrong=True)
 
 
 def is_of_network(options: nb.DHCPOptions, switch_name: str) -> bool:
@@ -82,7 +82,7 @@ def is_of_network(options: nb.DHCPOptions, switch_name: str) -> bool:
     return options.external_ids.get("neutron:network_id") == switch_name.removeprefix("neutron-")
 
 
-def left_out_of_dhcp(port: nb.LogicalSwitchPort, subnet_options: Iterable[nb.DHCPOptions]) -> Evidence | None:
+def left_out_of_dhcp(port: nb.LogicalSwitchPort, subnet_options: Iterable[nb.DHCPOptions]) -> Fault | None:
     """The cause if a port has no DHCP options, although Neutron has written some for its subnet.
 
     `problems` does not report this, because the port option `dhcp_disabled` leaves exactly the same rows.
@@ -93,7 +93,7 @@ def left_out_of_dhcp(port: nb.LogicalSwitchPort, subnet_options: Iterable[nb.DHC
     version = 6 if ":" in options.cidr else 4
     row = Row(_PORT, port.name, f"dhcpv{version}_options", port.uuid)
     if _is_of_service(port):
-        return Evidence(f"Neutron gives {port.name} no DHCP options, as its owner is {port.external_ids[_OWNER]}", row)
+        return Fault(f"Neutron gives {port.name} no DHCP options, as its owner is {port.external_ids[_OWNER]}", row)
 
     exception = "the port has the extra DHCP option dhcp_disabled"
     if port.external_ids.get("neutron:vnic_type") == "baremetal":
@@ -101,4 +101,4 @@ def left_out_of_dhcp(port: nb.LogicalSwitchPort, subnet_options: Iterable[nb.DHC
     need = Rewrite(f"update the port in any way, or {_SYNC}")
     note = f"that changes nothing if {exception}; OVN's rows do not show this"
     fix = nbctl(f"lsp-set-dhcpv{version}-options", port.name, options.uuid, need=need, notes=(note,))
-    return Evidence(f"{port.name} has no DHCPv{version} options, although DHCP is enabled in its subnet", row, (fix,))
+    return Fault(f"{port.name} has no DHCPv{version} options, although DHCP is enabled in its subnet", row, (fix,))

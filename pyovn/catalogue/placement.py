@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from difflib import SequenceMatcher
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Kind
-from pyovn.catalogue.fix import Blank, Fix, Guess, command, nbctl, setting_fix
+from pyovn.catalogue.fault import Fault, Row, fault_of
+from pyovn.catalogue.fix import Blank, Fix, Guess, command, line_of, nbctl, setting_fix
 from pyovn.catalogue.hosts import Host, runs_controller
+from pyovn.catalogue.kinds import Kind
 from pyovn.core.listing import counted, some_of
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import HostIds
@@ -30,7 +30,7 @@ def lacks_host(options: Mapping[str, str], hosts: Sequence[Host]) -> bool:
 
 def unclaimed(
     subject: str, wanted: Sequence[str], hosts: Sequence[Host], *, column: Row, fix: Fix, was_up: bool
-) -> Evidence:
+) -> Fault:
     """The fault of a port that none of the `wanted` hosts has bound. `subject` is the sentence up to their names, and
     `fix` corrects them.
 
@@ -46,12 +46,12 @@ def unclaimed(
             fix = command(
                 *START_CONTROLLER.split(),
                 host=" or ".join(wanted),
-                advice=f"only if that host is gone: {fix}",
+                advice=f"only if that host is gone: {line_of(fix)}",
                 is_northbound=True,
             )
         else:
             fix = fix.but(advice=f"only if the name is wrong; otherwise run {START_CONTROLLER} there")
-    return evidence_of(Kind.UNCLAIMED_PORT, f"{subject} {some_of(wanted)}, {reason}", column, fix)
+    return fault_of(Kind.UNCLAIMED_PORT, f"{subject} {some_of(wanted)}, {reason}", column, fix)
 
 
 class Gateway(NamedTuple):
@@ -64,7 +64,7 @@ class Gateway(NamedTuple):
     was_up: bool
 
 
-def without_host(gateways: Sequence[Gateway], wanted: Sequence[str], hosts: Sequence[Host]) -> Evidence:
+def without_host(gateways: Sequence[Gateway], wanted: Sequence[str], hosts: Sequence[Host]) -> Fault:
     """One fault for all gateways that are assigned to the `wanted` hosts. The fix is for the first one."""
     column, record, _ = gateways[0]
     others = sorted(host.name for host in hosts if runs_controller(host) and host.name not in wanted)
@@ -95,7 +95,7 @@ def _closest(names: Sequence[str], wanted: Sequence[str]) -> str:
     return Guess(max(names, key=likeness), "HOST", "no row shows which host should be the gateway")
 
 
-def half_claimed(router_port: str, unbound: str, host: Host) -> Evidence:
+def half_claimed(router_port: str, unbound: str, host: Host) -> Fault:
     """The fault if a host has claimed the chassisredirect port of a router port, but not that of its peer on the
     switch.
     """
@@ -104,10 +104,10 @@ def half_claimed(router_port: str, unbound: str, host: Host) -> Evidence:
         "send to the router"
     )
     fix = command("pyovn", "doctor", host=host.title)
-    return evidence_of(Kind.UNCLAIMED_PORT, sentence, Row("Port_Binding", unbound, "chassis"), fix)
+    return fault_of(Kind.UNCLAIMED_PORT, sentence, Row("Port_Binding", unbound, "chassis"), fix)
 
 
-def not_claimed(router_port: str, unbound: str, hosts: Sequence[Host]) -> Evidence:
+def not_claimed(router_port: str, unbound: str, hosts: Sequence[Host]) -> Fault:
     """The fault if none of a router port's registered gateway chassis, the preferred one first, has claimed its
     chassisredirect port.
     """
@@ -115,7 +115,7 @@ def not_claimed(router_port: str, unbound: str, hosts: Sequence[Host]) -> Eviden
     sentence = (
         f"no host is the gateway of {router_port}: it is assigned to {names}, whose ovn-controller has not claimed it"
     )
-    return evidence_of(
+    return fault_of(
         Kind.UNCLAIMED_PORT,
         sentence,
         Row("Port_Binding", unbound, "chassis"),
@@ -123,7 +123,7 @@ def not_claimed(router_port: str, unbound: str, hosts: Sequence[Host]) -> Eviden
     )
 
 
-def changed_hostname(wanted: str, hosts: Sequence[Host], requests: Mapping[str, int]) -> Evidence | None:
+def changed_hostname(wanted: str, hosts: Sequence[Host], requests: Mapping[str, int]) -> Fault | None:
     """The fault if exactly one host has the `wanted` name, but with or without a domain.
 
     `requests` counts the ports that request each name.
@@ -140,6 +140,6 @@ def changed_hostname(wanted: str, hosts: Sequence[Host], requests: Mapping[str, 
     sentence = (
         f"host {wanted} now calls itself {host.hostname}, which disconnects {counted(requests.get(wanted, 0), 'port')}"
     )
-    return evidence_of(
+    return fault_of(
         Kind.CHANGED_HOSTNAME, sentence, host.column("hostname"), setting_fix(host.title, HostIds.hostname, wanted)
     )

@@ -7,10 +7,10 @@ from ipaddress import ip_address
 from typing import NamedTuple
 
 from pyovn.catalogue.entries import with_address
-from pyovn.catalogue.evidence import Evidence, Row, evidence_of, lost_if
-from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fault import Fault, Row, fault_of, lost_if
 from pyovn.catalogue.fix import Blank, Fix, Rebind, atom, command, nbctl
 from pyovn.catalogue.hosts import Host
+from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.placement import START_CONTROLLER, is_registered
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
@@ -37,10 +37,8 @@ class Port(NamedTuple):
     holder: str = ""
     """The UUID of the chassis that has bound it."""
 
-    def fault(self, kind: Kind, predicate: str, column: str, fix: Fix) -> Evidence:
-        return evidence_of(
-            kind, f"{self.title or self.name} {predicate}", Row(TABLE, self.name, column, self.uuid), fix
-        )
+    def fault(self, kind: Kind, predicate: str, column: str, fix: Fix) -> Fault:
+        return fault_of(kind, f"{self.title or self.name} {predicate}", Row(TABLE, self.name, column, self.uuid), fix)
 
 
 def request_fix(port: str, chassis: str) -> Fix:
@@ -62,7 +60,7 @@ def interface_fix(device: str, ids: Mapping[str, str]) -> Fix:
     )
 
 
-def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], parent: str = "") -> Evidence | None:
+def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], parent: str = "") -> Fault | None:
     """The fault if `requested-chassis` excludes the `host` with a port's interface or `parent`.
 
     None stands for some excluded host.
@@ -84,7 +82,7 @@ def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], pa
     return port.fault(Kind.REQUESTED_CHASSIS, predicate, "options", fix)
 
 
-def unplugged(port: Port, device: str = "", iface_id: str = "") -> Evidence:
+def unplugged(port: Port, device: str = "", iface_id: str = "") -> Fault:
     """The fault of a port that no host has claimed.
 
     The databases do not show whether it has an interface. `device` is a local interface that seems meant for it, but
@@ -114,7 +112,7 @@ class Lagging(NamedTuple):
     """Whether it has no session with the southbound database. Otherwise it has only not applied the latest changes."""
 
 
-def on_lagging_host(port: Port, lagging: Iterable[Lagging]) -> Evidence | None:
+def on_lagging_host(port: Port, lagging: Iterable[Lagging]) -> Fault | None:
     """The fault of a port that no host has claimed, if it may be on a host that is cut off or behind."""
     wanted = REQUESTED(port.options)
     possible = sorted(
@@ -137,7 +135,7 @@ def on_lagging_host(port: Port, lagging: Iterable[Lagging]) -> Evidence | None:
     return port.fault(Kind.UNCLAIMED_PORT, predicate, "name", fix)
 
 
-def not_compiled(port: Port) -> Evidence:
+def not_compiled(port: Port) -> Fault:
     """The fault of a port that has no Port_Binding row."""
     predicate = "is not in the southbound database, so no host can bind it; is ovn-northd running?"
     return port.fault(Kind.UNCLAIMED_PORT, predicate, "name", command("pyovn", "doctor", host="the central node"))
@@ -161,26 +159,26 @@ def _as_settings(ids: Mapping[str, str]) -> str:
     return " and ".join(f"external_ids:{key}={value}" for key, value in ids.items())
 
 
-def stranded(port: Port, *, is_lost: bool = True) -> Evidence:
+def stranded(port: Port, *, is_lost: bool = True) -> Fault:
     """The fault of a port that was in use when its chassis was removed."""
     predicate = "is not bound to a host: its last host has been removed, or the ovn-controller there has been stopped"
     fix = command(*START_CONTROLLER.split(), host="its host")
-    return Evidence(
+    return Fault(
         f"{port.title or port.name} {predicate}", Row(TABLE, port.name, "up", port.uuid), (fix,), lost_if(is_lost)
     )
 
 
-def wrong_version(port: Port, device: str, ids: Mapping[str, str]) -> Evidence | None:
+def wrong_version(port: Port, device: str, ids: Mapping[str, str]) -> Fault | None:
     """The fault if the `external_ids` of a port's interface lack its `iface-id-ver`."""
     version = SwitchPortOptions.iface_id_ver(port.options)
     if version in ("", InterfaceIds.iface_id_ver(ids)):
         return None
     sentence = f"{port.title or port.name} is not bound to a host: the iface-id-ver of {device} must be {version}"
     fix = interface_fix(device, {InterfaceIds.iface_id_ver: version})
-    return evidence_of(Kind.INTERFACE_VERSION, sentence, Row("Interface", device, "external_ids"), fix)
+    return fault_of(Kind.INTERFACE_VERSION, sentence, Row("Interface", device, "external_ids"), fix)
 
 
-def without_remote_host(port: Port) -> Evidence:
+def without_remote_host(port: Port) -> Fault:
     """The fault of an unbound port of type remote."""
     reason = "it has no requested-chassis, and ovn-ic has given it no gateway"
     fix = request_fix(port.name, Blank("HOST"))
@@ -206,7 +204,7 @@ def without_remote_host(port: Port) -> Evidence:
     )
 
 
-def forbidden_virtual_ip(port: Port, parents: Mapping[str, tuple[str, ...]]) -> Evidence | None:
+def forbidden_virtual_ip(port: Port, parents: Mapping[str, tuple[str, ...]]) -> Fault | None:
     """The fault if no parent of a virtual port may use its address.
 
     `parents` has the `port_security` of each that exists.
@@ -230,12 +228,12 @@ def forbidden_virtual_ip(port: Port, parents: Mapping[str, tuple[str, ...]]) -> 
         f"the virtual port {port.title or port.name} is unusable: port_security of {', '.join(parents)} does not "
         f"allow {address}"
     )
-    return evidence_of(
+    return fault_of(
         Kind.FORBIDDEN_VIRTUAL_IP, sentence, Row(TABLE, next(iter(parents)), "port_security"), nbctl(*words[1:])
     )
 
 
-def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], mac: int | None) -> Evidence | None:
+def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], mac: int | None) -> Fault | None:
     """The fault if a VM's `mac` is not in the `addresses` of its port, unless `port_security` allows it for other IP
     addresses.
     """
@@ -271,11 +269,33 @@ def port_with_mac(bindings: Iterable[sb.PortBinding], mac: int | None) -> str:
     return ""
 
 
-def foreign_interface(port: str, device: str, owner: str) -> Evidence:
+def foreign_interface(port: str, device: str, owner: str) -> Fault:
     """The fault of an interface that names one port, but has the MAC address of the unbound port `owner`.
 
     To change the port's address instead would cut off its real VM.
     """
     sentence = f"interface {device} has the iface-id {port}, but its VM has the MAC address of {owner}"
     fix = interface_fix(device, {InterfaceIds.iface_id: owner})
-    return evidence_of(Kind.MAC_ADDRESS, sentence, Row("Interface", device, "external_ids"), fix)
+    return fault_of(Kind.MAC_ADDRESS, sentence, Row("Interface", device, "external_ids"), fix)
+
+
+def virtual_port_fix(port: str, address: str, users: Sequence[str]) -> Fix:
+    """The command that lets some VMs use the address of a port that has no VM."""
+    settings = (
+        "type=virtual",
+        "options:virtual-ip=" + atom(address),
+        "options:virtual-parents=" + atom(",".join(users)),
+    )
+    guess = f"it is a guess that {port} only reserves the address; its VM may be stopped"
+    return nbctl("set", TABLE, port, *settings, guess=guess)
+
+
+def not_virtual(port: Port, address: str, users: Sequence[str]) -> Fault:
+    """The fault of a port without a VM, whose address other VMs use."""
+    predicate = (
+        f"has no VM; {some_of(users)} may use its address {address}, but get those packets only through a virtual port"
+    )
+    fix = virtual_port_fix(port.name, address, users)
+    return Fault(
+        f"{port.title or port.name} {predicate}", Row(TABLE, port.name, "type", port.uuid), (fix,), is_row_wrong=True
+    )

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fault import Fault, Row, fault_of
 from pyovn.catalogue.fix import Blank, Fix, command, nbctl, setting_fix
 from pyovn.catalogue.hosts import Host
+from pyovn.catalogue.kinds import Kind
 from pyovn.logical.hosts import share_zone
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet.address_list import is_loopback
@@ -33,7 +33,7 @@ def obstacles(near: Host, far: Host) -> list[Kind]:
     return [kind for kind, holds in _REQUIREMENTS.items() if not holds(near, far)]
 
 
-def tunnel_fault(kind: Kind, near: Host, far: Host, hosts: Sequence[Host]) -> Evidence:
+def tunnel_fault(kind: Kind, near: Host, far: Host, hosts: Sequence[Host]) -> Fault:
     """The fault for one of the `obstacles`.
 
     Its fix changes the host that has fewer peers to lose among `hosts`, or else `far`.
@@ -41,7 +41,7 @@ def tunnel_fault(kind: Kind, near: Host, far: Host, hosts: Sequence[Host]) -> Ev
     odd, usual = sorted((far, near), key=lambda host: sum(_REQUIREMENTS[kind](host, other) for other in hosts))
     column = "encaps"
     if kind is Kind.TUNNEL_TYPE:
-        types = sorted(usual.types)
+        types = _with_one_of(sorted(odd.types), sorted(usual.types))
         if any(ChassisConfig.is_remote(host.other_config) for host in (near, far)):
             # VXLAN cannot carry the usual tunnel keys of transit switches.
             odd = near if "geneve" in far.types else far
@@ -52,22 +52,32 @@ def tunnel_fault(kind: Kind, near: Host, far: Host, hosts: Sequence[Host]) -> Ev
         zones = " and ".join(f"{host.title} is in {'/'.join(host.transport_zones) or 'none'}" for host in (near, far))
         reason = f"they have no transport zone in common ({zones})"
         column = "transport_zones"
-        fix = setting_fix(odd.title, HostIds.ovn_transport_zones, ",".join(usual.transport_zones))
+        fix = setting_fix(
+            odd.title, HostIds.ovn_transport_zones, ",".join(_with_one_of(odd.transport_zones, usual.transport_zones))
+        )
     else:
         addresses = " and ".join(f"{host.title} has {', '.join(sorted(host.ips))}" for host in (near, far))
         reason = f"their endpoints are of different address families ({addresses})"
         fix = setting_fix(odd.title, HostIds.ovn_encap_ip, Blank("ADDRESS"))
-    return evidence_of(kind, f"no tunnel between {near.title} and {far.title}: {reason}", odd.column(column), fix)
+    return fault_of(kind, f"no tunnel between {near.title} and {far.title}: {reason}", odd.column(column), fix)
 
 
-def loopback_endpoint(host: Host, other: Host) -> Evidence | None:
+def _with_one_of(own: Sequence[str], usual: Sequence[str]) -> list[str]:
+    """A host's list after a fix. A single entry is replaced, but several may be needed for other hosts.
+
+    Hosts without transport zones meet only hosts that have none either.
+    """
+    return [*own, usual[0]] if len(own) > 1 and usual else list(usual)
+
+
+def loopback_endpoint(host: Host, other: Host) -> Fault | None:
     """The fault if only `host` has a loopback address as its tunnel endpoint. If both have, they share a machine."""
     if not host.ips or not all(map(is_loopback, host.ips)) or any(map(is_loopback, other.ips)):
         return None
     sentence = (
         f"{other.title} cannot reach the tunnel endpoint of {host.title}, which is the loopback address {min(host.ips)}"
     )
-    return evidence_of(
+    return fault_of(
         Kind.LOOPBACK_ENDPOINT,
         sentence,
         host.column("encaps"),
@@ -75,7 +85,7 @@ def loopback_endpoint(host: Host, other: Host) -> Evidence | None:
     )
 
 
-def large_datapath_key(datapath: sb.DatapathBinding) -> Evidence | None:
+def large_datapath_key(datapath: sb.DatapathBinding) -> Fault | None:
     """The fault if VXLAN cannot carry the key of a switch or router. ovn-northd keeps the keys that it has assigned for
     Geneve.
     """
@@ -86,13 +96,13 @@ def large_datapath_key(datapath: sb.DatapathBinding) -> Evidence | None:
         column = Row("Logical_Router", DatapathIds.name(ids), "options", router)
     else:
         column = Row("Logical_Switch", DatapathIds.name(ids), "other_config", DatapathIds.logical_switch(ids))
-    fix = nbctl("set", column.table, column.uuid, f"{column.name}:requested-tnl-key=" + Blank("KEY"))
+    fix = nbctl("set", column.table, column.uuid, f"{column.column}:requested-tnl-key=" + Blank("KEY"))
     return _too_large(
         f"{'router' if router else 'switch'} {DatapathIds.name2(ids) or column.name}", datapath.tunnel_key, column, fix
     )
 
 
-def large_port_key(port: sb.PortBinding, datapath: sb.DatapathBinding) -> Evidence | None:
+def large_port_key(port: sb.PortBinding, datapath: sb.DatapathBinding) -> Fault | None:
     """Like `large_datapath_key`, for a port to which tunnels lead.
 
     For a gateway port, that is its chassisredirect port.
@@ -113,8 +123,8 @@ def large_port_key(port: sb.PortBinding, datapath: sb.DatapathBinding) -> Eviden
     return _too_large(port.logical_port, port.tunnel_key, column, fix)
 
 
-def _too_large(subject: str, key: int, column: Row, fix: Fix) -> Evidence:
-    return evidence_of(
+def _too_large(subject: str, key: int, column: Row, fix: Fix) -> Fault:
+    return fault_of(
         Kind.TUNNEL_KEY, f"{subject} has the tunnel key {key}, which is too large for the VXLAN tunnels", column, fix
     )
 

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fault import Fault, Row, fault_of
 from pyovn.catalogue.fix import Blank, nbctl
+from pyovn.catalogue.kinds import Kind
 
 ANY_HOST = Blank("HOST")
 
 
-def missing_localnet(switch: Row, record: str) -> Evidence:
+def missing_localnet(switch: Row, record: str) -> Fault:
     """The fault of a switch that a gateway uses as its uplink.
 
     The rows show neither the physical network nor its VLAN, and the next hop may also have been a VM. `record` is the
@@ -17,10 +17,10 @@ def missing_localnet(switch: Row, record: str) -> Evidence:
     """
     words = ("lsp-add-localnet-port", record, f"{switch.name}-physical", Blank("NETWORK"))
     fix = nbctl(*words, joins=True, advice="with tag_request for a VLAN; if the next hop is a VM, add its port instead")
-    return evidence_of(Kind.MISSING_LOCALNET, f"switch {switch.name} has no port to a physical network", switch, fix)
+    return fault_of(Kind.MISSING_LOCALNET, f"switch {switch.name} has no port to a physical network", switch, fix)
 
 
-def without_transit_gateway(port: str, host: str = ANY_HOST) -> Evidence:
+def without_transit_gateway(port: str, host: str = ANY_HOST) -> Fault:
     """The fault of a distributed router's port on a transit switch of ovn-ic, which can announce only a
     gateway's host.
     """
@@ -28,12 +28,12 @@ def without_transit_gateway(port: str, host: str = ANY_HOST) -> Evidence:
     return _needing_gateway(Kind.TRANSIT_GATEWAY, sentence, port, host)
 
 
-def bfd_without_host(port: str, peer: str, host: str = ANY_HOST) -> Evidence:
+def bfd_without_host(port: str, peer: str, host: str = ANY_HOST) -> Fault:
     """The fault of a BFD session on a port that is neither a gateway router's nor a distributed gateway port."""
     sentence = f"no host runs the BFD session with {peer}, because {port} has no gateway chassis"
     return _needing_gateway(Kind.BFD_WITHOUT_HOST, sentence, port, host)
 
 
-def _needing_gateway(kind: Kind, sentence: str, port: str, host: str) -> Evidence:
+def _needing_gateway(kind: Kind, sentence: str, port: str, host: str) -> Fault:
     column = Row("Logical_Router_Port", port, "gateway_chassis")
-    return evidence_of(kind, sentence, column, nbctl("lrp-set-gateway-chassis", port, host))
+    return fault_of(kind, sentence, column, nbctl("lrp-set-gateway-chassis", port, host))

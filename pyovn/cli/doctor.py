@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from typing import TextIO
 
-from pyovn.catalogue.fix import blanks_of, guesses_of
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import blanks_of, guesses_of, line_of
 from pyovn.cli.client import NAME_THE_DATABASES
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, parse_options
@@ -20,7 +21,7 @@ from pyovn.diagnostics.model.network.releases import require_one_network
 from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, SOUTHBOUND, TLS_OPTIONS, Node, local_node
 from pyovn.diagnostics.tools.doctor.owners import with_readable_names
 from pyovn.diagnostics.tools.doctor.report import Result, examine
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding, System, UnreadableFile
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, System, UnreadableFile
 
 USAGE = """\
 usage: pyovn doctor [OPTIONS]
@@ -147,16 +148,33 @@ def _as_json(result: Result) -> dict[str, object]:
     }
 
 
-def _finding_as_json(finding: Finding) -> dict[str, object]:
-    return finding._asdict() | {"guesses": guesses_of([finding.fix]), "blanks": blanks_of([finding.fix])}
+def _finding_as_json(finding: Fault) -> dict[str, object]:
+    return {
+        "problem": finding.sentence,
+        "evidence": finding.evidence,
+        "fix": _fix_line(finding),
+        "port": finding.port,
+        "peer": finding.peer,
+        "guesses": guesses_of(finding.remedy),
+        "blanks": blanks_of(finding.remedy),
+        "run_on": finding.fix.details.host if finding.fix else "",
+    }
+
+
+def _fix_line(finding: Fault) -> str:
+    return line_of(finding.fix) if finding.fix else ""
 
 
 def _lines(results: list[Result], *, has_probed: bool) -> Iterator[str]:
     findings = [finding for result in results for finding in result.findings]
     for label, some in (("fault", findings), ("note", [note for result in results for note in result.notes])):
         for finding in some:
-            yield from (f"{label}: {finding.problem}", f"  evidence: {finding.evidence}", f"  fix:      {finding.fix}")
-            yield from (f"  guess:    {guess}" for guess in guesses_of([finding.fix]))
+            yield from (
+                f"{label}: {finding.sentence}",
+                f"  evidence: {finding.evidence}",
+                f"  fix:      {_fix_line(finding)}",
+            )
+            yield from (f"  guess:    {guess}" for guess in guesses_of(finding.remedy))
             yield ""
     reasons: dict[str, list[str]] = {}
     for result in (each for each in results if each.not_checked):

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import TYPE_CHECKING
 
+from pyovn.catalogue.fix import line_of
 from pyovn.cli.copies import compiler_beside, selected
 from pyovn.core.printable import printable
 from pyovn.diagnostics.model.database.row_changes import row_title, row_values
@@ -40,7 +41,8 @@ class RowsBehind:
         for row in sorted(rows, key=row_title)[:MAX_SHOWN]:
             yield f"for {row_title(row)}" + (f": {row_values(row)}" if type(row) in HOLDERS else "")
             yield from (
-                f"  to remove it: {printable(command)}" for command in islice(self._rows.removals(row), MAX_SHOWN)
+                f"  to remove it: {printable(line_of(command))}"
+                for command in islice(self._rows.removals(row), MAX_SHOWN)
             )
         if len(rows) > MAX_SHOWN:
             yield f"and for {len(rows) - MAX_SHOWN} more rows"

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError, Target
 from pyovn.cli.options import TLS, Option, Options
+from pyovn.cli.why.invocation import is_file
 from pyovn.core.printable import printable
 from pyovn.diagnostics.model.database.row_changes import change_lines
 from pyovn.diagnostics.tools.history.undo_plan import NAME as NAME
@@ -39,6 +40,7 @@ OPTIONS = (
     Option("json", help="list the transactions as JSON"),
     Option("file", "required", metavar="FILE", help="the northbound database file; in a cluster, that of any member"),
     Option("db", "required", metavar="REMOTES", help="remotes of the northbound database's server"),
+    Option("nb", "required", metavar="REMOTES|FILE", help="--db or --file, as the other commands of pyovn spell them"),
 )
 DESCRIPTION = """\
 Lists the latest transactions of the northbound database, or reverts the given ones. Later transactions are kept.
@@ -63,9 +65,20 @@ def carry_out(options: Options, copy: Database, contents: Contents, connect: Con
     if "dry-run" in options:
         return [*lines, "Nothing was changed."]
     tls = {option.name: options.last(option.name, "") for option in TLS if option.name in options}
-    with closing(connect(Target(options.last("db", default_remote), copy.schema.name, tls=tls))) as client:
+    with closing(connect(Target(_remotes(options, default_remote), copy.schema.name, tls=tls))) as client:
         send(client, copy.schema.name, operations)
     return [*lines, "Reverted. This is a new transaction, which you can also undo."]
+
+
+def database_file(options: Options, default: str) -> str:
+    """The file that has the history."""
+    named = options.last("nb", "")
+    return options.last("file", named if named and is_file(named) else default)
+
+
+def _remotes(options: Options, default: str) -> str:
+    named = options.last("nb", "")
+    return options.last("db", named if named and not is_file(named) else default)
 
 
 def _listing(commits: Sequence[PastCommit], *, as_json: bool) -> list[str]:

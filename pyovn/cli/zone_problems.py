@@ -5,8 +5,9 @@ from __future__ import annotations
 import gc
 from collections.abc import Collection, Iterator
 
+from pyovn.catalogue.fault import row_fault
 from pyovn.cli.ctl.session import is_terminal
-from pyovn.cli.nbctl.problems import ERROR, HOSTS, Finding, all_clear, examined, report
+from pyovn.cli.nbctl.problems import ERROR, HOSTS, ProblemEntry, all_clear, examined, report
 from pyovn.cli.why.invocation import NORTHBOUND, SOUTHBOUND, QuestionRun
 from pyovn.core.listing import counted
 from pyovn.diagnostics.engine.comparison.differences import all_differences
@@ -16,7 +17,6 @@ from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.model.zones.agreement import ComparedRows, disagreements, missing_zones
 from pyovn.diagnostics.model.zones.rows import ZoneRows
 from pyovn.diagnostics.tools.across_zones.network import ZoneNetwork
-from pyovn.northd.flow import Problem
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.foreign import Origin
 
@@ -36,7 +36,7 @@ def problems_of_files(call: QuestionRun) -> int:
     return 0
 
 
-def _print(call: QuestionRun, found: list[Finding], *, has_hosts: bool, incomplete: Collection[str] = ()) -> None:
+def _print(call: QuestionRun, found: list[ProblemEntry], *, has_hosts: bool, incomplete: Collection[str] = ()) -> None:
     is_json = "json" in call.options
     call.out.write(report(found, has_hosts=has_hosts, is_json=is_json, incomplete=incomplete))
     if not found and not is_json and is_terminal(call.err):
@@ -47,17 +47,17 @@ def _of_hosts(southbound: list[Change]) -> list[Change]:
     return [row for row in southbound if row.table.__table__ in HOSTS or row.table is Origin]
 
 
-def _out_of_step(network: ReadNetwork) -> Iterator[Finding]:
+def _out_of_step(network: ReadNetwork) -> Iterator[ProblemEntry]:
     """The rows in which the two databases differ."""
     if not network.is_compared:
         return
     for difference in all_differences(network):
         row = difference.row
-        problem = Problem(row.table, row.name, difference.sentence, uuid=row.uuid)
-        yield Finding(problem.text, problem)
+        problem = row_fault(row.table, row.name, difference.sentence, uuid=row.uuid)
+        yield ProblemEntry(problem)
 
 
-def _of_zone(rows: ZoneRows, notes: list[str], *, is_json: bool) -> list[Finding]:
+def _of_zone(rows: ZoneRows, notes: list[str], *, is_json: bool) -> list[ProblemEntry]:
     found = list(_out_of_step(ZoneNetwork([rows], is_joined=False, on_hosts=True, outside=DEFAULTS)))
     hosts = _of_hosts(rows.southbound) if rows.has_hosts else []
     return found + examined(rows.northbound, hosts, notes, is_for_people=not is_json)
@@ -69,7 +69,7 @@ def problems_of_zones(call: QuestionRun) -> int:
     """
     zones = call.zones()
     is_json = "json" in call.options
-    found = list[Finding]()
+    found = list[ProblemEntry]()
     compared = list[ZoneRows]()
     notes = list[str]()
     several = len(zones.catalog.zones) > 1
@@ -86,8 +86,8 @@ def problems_of_zones(call: QuestionRun) -> int:
         gc.collect(1)
     call.host.progress("")
     for each in disagreements(compared):
-        problem = Problem(each.table, each.row, each.fact)
-        found.append(Finding(problem.text, problem).in_zone(each.zone))
+        problem = row_fault(each.table, each.row, each.fact)
+        found.append(ProblemEntry(problem).in_zone(each.zone))
     missing = missing_zones(compared)
     if missing:
         others = (

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterator
-from shlex import quote
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from pyovn.catalogue.ports import migration_fix, request_fix
+from pyovn.catalogue.entries import with_member
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import Blank, Fix, command, joined, nbctl, setting_fix
+from pyovn.catalogue.kinds import Kind
+from pyovn.catalogue.ports import interface_fix, migration_fix, request_fix
 from pyovn.catalogue.releases import NORTHD_UPGRADE_FIX, release_of, unsupported_northd
 from pyovn.catalogue.reports import KEYS as REPORT_KEYS
-from pyovn.catalogue.reports import Report, encode
+from pyovn.catalogue.reports import Report, encode, report_of
 from pyovn.controller.binding.ha import BFD_DOWN, sessions_of
 from pyovn.controller.binding.local_datapaths import datapath_name, is_local, port_ref
 from pyovn.controller.binding.ports import VIF, is_here, place_here
@@ -35,7 +38,7 @@ from pyovn.controller.host.settings import (
 from pyovn.controller.network import foreign_version, is_encrypted, network_option
 from pyovn.controller.physical.ports import localnet_of
 from pyovn.controller.routing import PARTS, is_contested
-from pyovn.logical.hosts import TUNNEL_TYPES, listed
+from pyovn.logical.hosts import TUNNEL_TYPES, listed, parse_bridge_mappings
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
 from pyovn.query import Engine, each, index, query, some
@@ -51,46 +54,59 @@ commas. They are not listed as problems, because BFD is normally down during sta
 """
 
 
-class Problem(NamedTuple):
-    """A problem of this host: the name of the logger, the log level, the message, and a command that fixes it."""
+class Logged(NamedTuple):
+    """A fault of this host, with the name of the logger and the level at which upstream logs it."""
 
     module: str
     level: int
-    text: str
-    remedy: str
-    subject: str = "host"
-    """See `Report.subject`."""
+    fault: Fault
 
 
-def _setting(key: str, value: str) -> str:
-    return f"ovs-vsctl set Open_vSwitch . external_ids:{key}={quote(value)}"
+def _logged(module: str, level: int, sentence: str, fix: Fix, **fields: Any) -> Logged:
+    return Logged(module, level, Fault(sentence, remedy=(fix,), **fields))
 
 
-def _one_more(db: Engine, key: str, value: str) -> str:
-    return _setting(key, ",".join((*listed(setting(db, key)), value)))
+def _setting(key: str, value: str) -> Fix:
+    return setting_fix("", key, value)
 
 
-def _port_option(port: str, pair: str) -> str:
-    return f"ovn-nbctl set Logical_Switch_Port {quote(port)} options:{quote(pair)}"
+def _one_more(db: Engine, key: str, value: str) -> Fix:
+    """The command that adds an entry to a list."""
+    return _setting(key, joined(",", (*listed(setting(db, key)), value)))
 
 
-def tunnel_problems(db: Engine, _: str = "") -> Iterator[Problem]:
+def _instead(db: Engine, key: str, wrong: str, value: str) -> Fix:
+    """The command that replaces one entry of a list."""
+    return _setting(key, with_member(listed(setting(db, key)), value, instead_of=wrong))
+
+
+def _port_option(port: str, key: str, value: str) -> Fix:
+    return nbctl("set", "Logical_Switch_Port", port, f"options:{key}=" + value)
+
+
+def tunnel_problems(db: Engine, _: str = "") -> Iterator[Logged]:
     """Problems with this host's tunnel settings."""
     ips = listed(setting(db, HostIds.ovn_encap_ip))
     types = listed(setting(db, HostIds.ovn_encap_type))
     if {HostIds.ovn_encap_ip, HostIds.ovn_encap_type} & set(missing_settings(db)):
-        yield Problem(
-            "chassis", logging.INFO, "Need to specify an encap type and ip", "ovn-ctl join --encap-ip=ADDRESS"
+        yield _logged(
+            "chassis",
+            logging.INFO,
+            "Need to specify an encap type and ip",
+            command("ovn-ctl", "join", "--encap-ip=" + Blank("ADDRESS")),
         )
     for kind in types:
         if kind not in TUNNEL_TYPES:
-            yield Problem(
-                "chassis", logging.INFO, f"Unknown tunnel type: {kind}", _setting(HostIds.ovn_encap_type, "geneve")
+            yield _logged(
+                "chassis",
+                logging.INFO,
+                f"Unknown tunnel type: {kind}",
+                _instead(db, HostIds.ovn_encap_type, kind, "geneve"),
             )
     default = setting(db, HostIds.ovn_encap_ip_default)
     if default and default not in ips:
         fact = f"ovn-encap-ip-default ({default}) must be one of the IPs in ovn-encap-ip."
-        yield Problem("chassis", logging.WARNING, fact, _setting(HostIds.ovn_encap_ip_default, "ADDRESS"))
+        yield _logged("chassis", logging.WARNING, fact, _setting(HostIds.ovn_encap_ip_default, Blank("ADDRESS")))
     for encap in encapsulations(db):
         holder = holder_of(db, encap)
         if holder is not None:
@@ -98,38 +114,40 @@ def tunnel_problems(db: Engine, _: str = "") -> Iterator[Problem]:
                 f"'{holder}' already has encap ip '{encap.ip}' and type '{encap.type}', cannot duplicate on "
                 f"'{chassis_name(db)}'"
             )
-            yield Problem("chassis", logging.WARNING, fact, _setting(HostIds.ovn_encap_ip, "ADDRESS"))
+            yield _logged(
+                "chassis", logging.WARNING, fact, _instead(db, HostIds.ovn_encap_ip, encap.ip, Blank("ADDRESS"))
+            )
 
 
-def _of_setting(db: Engine, key: str) -> Iterator[Problem]:
+def _of_setting(db: Engine, key: str) -> Iterator[Logged]:
     """Settings of this host that have no effect: invalid values, and misspelled keys."""
     bare = key.removesuffix(f"-{chassis_name(db)}")
     wrong = fault(HostIds, bare, raw_setting(db, key) or "") if bare != HostIds.ovn_encap_type else ""
     if wrong:
-        yield Problem(
+        yield _logged(
             "main",
             logging.WARNING,
             f"Open_vSwitch: {wrong}",
-            f"ovs-vsctl remove Open_vSwitch . external_ids {quote(key)}",
+            _setting(key, ""),
         )
 
 
-def _of_version(db: Engine, _: str) -> Iterator[Problem]:
+def _of_version(db: Engine, _: str) -> Iterator[Logged]:
     """A version of ovn-northd that is too old, or that differs from ovn-controller's in spite of a pin."""
     release = release_of(network_option(db, GlobalOptions.northd_internal_version) or "")
     if fact := unsupported_northd(release):
-        yield Problem("main", logging.WARNING, fact, NORTHD_UPGRADE_FIX)
+        yield _logged("main", logging.WARNING, fact, NORTHD_UPGRADE_FIX)
     version = foreign_version(db)
     if version is not None:
         fact = f"controller version - {INTERNAL_VERSION} mismatch with northd version - {version}"
-        yield Problem("main", logging.WARNING, fact, _setting(HostIds.ovn_match_northd_version, "false"))
+        yield _logged("main", logging.WARNING, fact, _setting(HostIds.ovn_match_northd_version, "false"))
 
 
 IDENTITY = ("certificate", "private_key", "ca_cert")
 """The settings in `Open_vSwitch.other_config` with which ovs-monitor-ipsec identifies this host."""
 
 
-def _of_encryption(db: Engine, ref: str) -> Iterator[Problem]:
+def _of_encryption(db: Engine, ref: str) -> Iterator[Logged]:
     """Missing settings for IPsec. ovn-controller only marks tunnels; ovs-monitor-ipsec encrypts them."""
     row = db.get(vswitch.OpenvSwitch, ref)
     monitor = db.get(IpsecMonitor, IPSEC_MONITOR)
@@ -142,49 +160,58 @@ def _of_encryption(db: Engine, ref: str) -> Iterator[Problem]:
             "tunnels cannot be encrypted, though NB_Global has ipsec=true: Open_vSwitch.other_config has no "
             f"{', '.join(missing)}"
         )
-        remedy = "ovs-vsctl set Open_vSwitch . " + " ".join(f"other_config:{key}=FILE" for key in missing)
-        yield Problem("encaps", logging.ERROR, fact, remedy)
+        remedy = command(
+            "ovs-vsctl", "set", "Open_vSwitch", ".", *(f"other_config:{key}=" + Blank(key.upper()) for key in missing)
+        )
+        yield _logged("encaps", logging.ERROR, fact, remedy)
     if monitor is not None and not monitor.is_running:
-        yield Problem(
+        yield _logged(
             "encaps",
             logging.ERROR,
             f"{clear}: ovs-monitor-ipsec does not run on this host",
-            "systemctl start openvswitch-ipsec",
+            command("systemctl", "start", "openvswitch-ipsec"),
         )
 
 
-def _of_certificates(db: Engine, ref: str) -> Iterator[Problem]:
+def _of_certificates(db: Engine, ref: str) -> Iterator[Logged]:
     """Certificates that expire soon. The level is DEBUG, because the daemon already logs them once a day."""
     expiring = db.get(Expiring, ref)
     if expiring is None:
         return
     for line in expiring.lines:
-        yield Problem("main", logging.DEBUG, line, "ovn-ctl renew-central  # and then on each host: ovn-ctl renew-host")
+        yield _logged(
+            "main",
+            logging.DEBUG,
+            line,
+            command("ovn-ctl", "renew-central", advice="and then on each host: ovn-ctl renew-host"),
+        )
 
 
-def _of_evpn(db: Engine, _: str) -> Iterator[Problem]:
+def _of_evpn(db: Engine, _: str) -> Iterator[Logged]:
     """Problems with this host's settings for Ethernet VPNs."""
     for text in listed(setting(db, HostIds.ovn_evpn_vxlan_ports)):
         if udp_port(text) is None:
-            yield Problem(
+            yield _logged(
                 "encaps",
                 logging.WARNING,
                 f"Invalid VXLAN port number '{text}'",
-                _setting(HostIds.ovn_evpn_vxlan_ports, "PORTS"),
+                _instead(db, HostIds.ovn_evpn_vxlan_ports, text, Blank("PORT")),
             )
     for text in listed(setting(db, HostIds.ovn_evpn_local_ip)):
         if parse_local_address(text) is None:
             fact = f"'{text}' in ovn-evpn-local-ip is neither IP nor VNI-IP"
-            yield Problem("physical", logging.WARNING, fact, _setting(HostIds.ovn_evpn_local_ip, "ADDRESSES"))
+            yield _logged(
+                "physical", logging.WARNING, fact, _instead(db, HostIds.ovn_evpn_local_ip, text, Blank("ADDRESS"))
+            )
 
 
-def _of_vni(db: Engine, vni: int) -> Iterator[Problem]:
+def _of_vni(db: Engine, vni: int) -> Iterator[Logged]:
     """Logical switches that share a VNI, or that lack one of the device settings that an Ethernet VPN needs."""
     first, *others = (datapath_name(db, switch) for switch in SWITCHES(db, vni))
     for other in others:
         fact = f"Switch {other} has the same dynamic-routing-vni as {first}: {vni}"
-        remedy = f"ovn-nbctl set Logical_Switch {quote(other)} other_config:dynamic-routing-vni=VNI"
-        yield Problem("evpn_binding", logging.WARNING, fact, remedy)
+        remedy = nbctl("set", "Logical_Switch", other, "other_config:dynamic-routing-vni=" + Blank("VNI"))
+        yield _logged("evpn_binding", logging.WARNING, fact, remedy)
     for option in (
         SwitchConfig.dynamic_routing_bridge_ifname,
         SwitchConfig.dynamic_routing_vxlan_ifname,
@@ -192,38 +219,47 @@ def _of_vni(db: Engine, vni: int) -> Iterator[Problem]:
     ):
         if not option(config_of(db, vni)):
             fact = f"Switch {first} has a dynamic-routing-vni, but no {option}"
-            yield Problem(
+            yield _logged(
                 "neighbor",
                 logging.WARNING,
                 fact,
-                f"ovn-nbctl set Logical_Switch {quote(first)} other_config:{option}=DEVICE",
+                nbctl("set", "Logical_Switch", first, f"other_config:{option}=" + Blank("DEVICE")),
             )
 
 
-def _of_vtep(db: Engine, vtep: Vtep) -> Iterator[Problem]:
+def _of_vtep(db: Engine, vtep: Vtep) -> Iterator[Logged]:
     """Other VTEPs that this host cannot reach."""
     if local_address(db, vtep.vni, vtep.version) is None:
         fact = f"ovn-evpn-local-ip has no IPv{vtep.version} address for VNI {vtep.vni}, which VTEP {vtep.ip} needs"
-        yield Problem("physical", logging.WARNING, fact, _setting(HostIds.ovn_evpn_local_ip, "ADDRESSES"))
+        yield _logged("physical", logging.WARNING, fact, _one_more(db, HostIds.ovn_evpn_local_ip, Blank("ADDRESS")))
     for port in UDP_PORTS(db, vtep):
         if port not in map(udp_port, listed(setting(db, HostIds.ovn_evpn_vxlan_ports))):
             fact = f"ovn-evpn-vxlan-ports does not have UDP port {port} of VTEP {vtep.ip}"
-            yield Problem("evpn_binding", logging.WARNING, fact, _one_more(db, HostIds.ovn_evpn_vxlan_ports, str(port)))
+            yield _logged("evpn_binding", logging.WARNING, fact, _one_more(db, HostIds.ovn_evpn_vxlan_ports, str(port)))
 
 
-def _of_mappings(db: Engine, _: str) -> Iterator[Problem]:
+def _of_mappings(db: Engine, _: str) -> Iterator[Logged]:
     """Problems with `ovn-bridge-mappings`."""
     mappings = setting(db, HostIds.ovn_bridge_mappings) or ""
     if len(bridge_mappings(db)) != len(listed(mappings)):
         fact = f"Invalid ovn-bridge-mappings configuration: '{mappings}'"
-        yield Problem("patch", logging.ERROR, fact, _setting(HostIds.ovn_bridge_mappings, "NETWORK:BRIDGE"))
+        wrong = next(entry for entry in listed(mappings) if not parse_bridge_mappings(entry))
+        fix = _instead(db, HostIds.ovn_bridge_mappings, wrong, Blank("NETWORK") + ":" + Blank("BRIDGE"))
+        yield _logged("patch", logging.ERROR, fact, fix)
     for network, bridge in bridge_mappings(db):
         if not db.find(vswitch.Bridge, "name", bridge):
             fact = f"Bridge '{bridge}' not found for network '{network}'"
-            yield Problem("patch", logging.WARNING, fact, f"ovs-vsctl add-br {quote(bridge)}", f"network:{network}")
+            yield _logged(
+                "patch",
+                logging.WARNING,
+                fact,
+                command("ovs-vsctl", "add-br", bridge),
+                kind=Kind.MISSING_BRIDGE,
+                network=network,
+            )
 
 
-def _of_port(db: Engine, ref: str) -> Iterator[Problem]:
+def _of_port(db: Engine, ref: str) -> Iterator[Logged]:
     """A localnet or l2gateway port whose physical network has no bridge on this host, or that names no network."""
     row = db.get(sb.PortBinding, ref)
     if (
@@ -235,7 +271,7 @@ def _of_port(db: Engine, ref: str) -> Iterator[Problem]:
     network = row.options.get(PortOptions.network_name)
     if not network:
         fact = f"{row.type} port '{row.logical_port}' has no network name."
-        yield Problem("patch", logging.ERROR, fact, _port_option(row.logical_port, "network_name=NETWORK"))
+        yield _logged("patch", logging.ERROR, fact, _port_option(row.logical_port, "network_name", Blank("NETWORK")))
     elif bridge_of(db, network) is None and not (row.type == "localnet" and localnet_of(db, row.datapath)):
         # A host needs only one segment of a switch that has several.
         # Report only an l2gateway port as an error, because it is assigned to this host. A localnet port need not be
@@ -244,14 +280,14 @@ def _of_port(db: Engine, ref: str) -> Iterator[Problem]:
         mapped = dict(bridge_mappings(db)).get(network)
         fact = f"bridge not found for {row.type} port '{row.logical_port}' with network name '{network}'"
         remedy = (
-            f"ovs-vsctl add-br {quote(mapped)}"
+            command("ovs-vsctl", "add-br", mapped)
             if mapped
-            else _one_more(db, HostIds.ovn_bridge_mappings, f"{network}:BRIDGE")
+            else _one_more(db, HostIds.ovn_bridge_mappings, f"{network}:" + Blank("BRIDGE"))
         )
-        yield Problem("patch", level, fact, remedy, f"uplink:{row.logical_port}")
+        yield _logged("patch", level, fact, remedy, kind=Kind.BRIDGE_MAPPING, port=row.logical_port)
 
 
-def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
+def _of_interface(db: Engine, ref: str) -> Iterator[Logged]:
     """An interface with the wrong `iface-id-ver`, or whose port is requested on another chassis.
 
     Interfaces without an OpenFlow port are skipped.
@@ -262,12 +298,13 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
     found = row.external_ids.get(InterfaceIds.iface_id_ver) if row else None
     if wanted is not None and found != wanted:
         fact = f"Mismatch iface-id-ver for lport {name}, expected {wanted}, found {found or '<empty>'}"
-        yield Problem(
+        yield _logged(
             "binding",
             logging.INFO,
             fact,
-            f"ovs-vsctl set Interface {ref} external_ids:iface-id-ver={quote(wanted)}",
-            f"port:{name}",
+            interface_fix(ref, {InterfaceIds.iface_id_ver: wanted}),
+            kind=Kind.UNCLAIMED_PORT,
+            port=name,
         )
     port = port_ref(db, name) if name and interface_of(db, name) == ref else None
     binding = db.get(sb.PortBinding, port) if port else None
@@ -281,42 +318,43 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
             if asked and is_running
             else request_fix(binding.logical_port, own)
         )
-        yield Problem("binding", logging.INFO, fact, fix, f"port:{name}")
+        yield _logged("binding", logging.INFO, fact, fix, kind=Kind.UNCLAIMED_PORT, port=name)
 
 
-def _of_chassis(db: Engine, ref: str) -> Iterator[Problem]:
+def _of_chassis(db: Engine, ref: str) -> Iterator[Logged]:
     """A chassis that cannot be reached, because it has no tunnel type in common with this host."""
     row = db.get(sb.Chassis, ref)
     if row and own_encapsulations(db) and is_neighbor(db, ref) and common_type(db, ref) is None:
         fact = f"No common tunnel type with chassis {row.name}"
-        yield Problem("encaps", logging.WARNING, fact, _one_more(db, HostIds.ovn_encap_type, "TYPE"))
+        yield _logged("encaps", logging.WARNING, fact, _one_more(db, HostIds.ovn_encap_type, Blank("TYPE")))
 
 
-def _of_group(db: Engine, ref: str) -> Iterator[Problem]:
+def _of_group(db: Engine, ref: str) -> Iterator[Logged]:
     """An HA chassis group that needs BFD, which does not work with flow-based tunnels."""
     if shares_tunnels(db) and any(sessions_of(db, ref)):
         fact = (
             "Flow-based tunnels are enabled but BFD is required for HA chassis groups. "
             "BFD will not function with flow-based tunnels."
         )
-        yield Problem("bfd", logging.WARNING, fact, _setting(HostIds.ovn_enable_flow_based_tunnels, "false"))
+        yield _logged("bfd", logging.WARNING, fact, _setting(HostIds.ovn_enable_flow_based_tunnels, "false"))
 
 
-def _of_claim(db: Engine, ref: str) -> Iterator[Problem]:
+def _of_claim(db: Engine, ref: str) -> Iterator[Logged]:
     """Ports with an interface on two hosts."""
     contested = db.get(Contested, ref)
     if contested:
         fact = f"lport {contested.port} is plugged in here and on chassis {contested.chassis} at once"
-        yield Problem(
+        yield _logged(
             "binding",
             logging.INFO,
             fact,
-            _port_option(contested.port, "requested-chassis=CHASSIS"),
-            f"port:{contested.port}",
+            _port_option(contested.port, "requested-chassis", Blank("CHASSIS")),
+            kind=Kind.UNCLAIMED_PORT,
+            port=contested.port,
         )
 
 
-def _of_namesake(db: Engine, ref: str) -> Iterator[Problem]:
+def _of_namesake(db: Engine, ref: str) -> Iterator[Logged]:
     """Another machine with this host's chassis name, until it has registered its address under another name."""
     other = db.get(Namesake, ref)
     if other is None or other.chassis != chassis_name(db):
@@ -326,18 +364,18 @@ def _of_namesake(db: Engine, ref: str) -> Iterator[Problem]:
     if not any(encap.ip in addresses and encap.chassis_name != other.chassis for encap in encaps):
         fact = f"another machine has tried to use the chassis name {other.chassis}: {other.machine}"
         advice = "on that machine, which claims no ports; if it is gone, restart ovn-controller on the first one"
-        yield Problem("chassis", logging.WARNING, fact, f"pyovn doctor  # {advice}")
+        yield _logged("chassis", logging.WARNING, fact, command("pyovn", "doctor", advice=advice))
 
 
-def _of_table(db: Engine, number: int) -> Iterator[Problem]:
+def _of_table(db: Engine, number: int) -> Iterator[Logged]:
     """Routing tables that several routers would write to."""
     if is_contested(db, number):
         fact = f"Multiple datapaths are distributing routes on routing table {number}"
-        yield Problem(
+        yield _logged(
             "exchange",
             logging.WARNING,
             fact,
-            "ovn-nbctl set Logical_Router ROUTER options:dynamic-routing-vrf-id=TABLE",
+            nbctl("set", "Logical_Router", Blank("ROUTER"), "options:dynamic-routing-vrf-id=" + Blank("TABLE")),
         )
 
 
@@ -362,16 +400,16 @@ PROBLEMS = each(
 """All current problems."""
 
 
-def _all(_: Engine, problem: Problem) -> Iterator[tuple[str, Report]]:
-    yield "", Report._make(" ".join(text.splitlines()) for text in (problem.text, problem.remedy, problem.subject))
+def _all(_: Engine, problem: Logged) -> Iterator[tuple[str, Report]]:
+    yield "", report_of(problem.fault)
 
 
 _TEXTS = index((PROBLEMS, _all))
 
 
 def log_new_problems(db: Engine) -> None:
-    for problem in sorted(db.take(PROBLEMS).gained):
-        logging.getLogger(problem.module).log(problem.level, "%s", problem.text)
+    for problem in sorted(db.take(PROBLEMS).gained, key=lambda each: (each.module, each.level, each.fault.sentence)):
+        logging.getLogger(problem.module).log(problem.level, "%s", problem.fault.sentence)
 
 
 @query

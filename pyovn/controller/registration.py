@@ -48,7 +48,7 @@ def _failure(db: Engine) -> str:
     if (version := foreign_version(db)) is not None:
         return f"ovn-match-northd-version is set, and ovn-northd has version {version}"
     for problem in tunnel_problems(db):
-        return problem.text
+        return problem.fault.sentence
     peers = (db.get(sb.Chassis, ref) for ref in db.every(sb.Chassis) if is_neighbor(db, ref))
     encaps = (db.get(sb.Encap, ref) for peer in peers if peer for ref in peer.encaps)
     others = [encap for encap in encaps if encap and not is_loopback(encap.ip)]

@@ -5,9 +5,9 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable
 
+from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import labelled
 from pyovn.core.machine import NEVER
-from pyovn.northd.flow import Problem
 
 GRACE_S = 5.0
 """A cloud system often completes a row in a later transaction, so a problem is not worth a warning before it has lasted
@@ -21,11 +21,11 @@ class ProblemLog:
     """Logs each problem as information when it appears, and as a warning, with its fix, if it lasts."""
 
     def __init__(self) -> None:
-        self._warn_at: dict[Problem, float] = {}
+        self._warn_at: dict[Fault, float] = {}
         """The new problems, oldest first."""
-        self._warned: set[Problem] = set()
+        self._warned: set[Fault] = set()
 
-    def update(self, problems: Iterable[Problem], now: float) -> None:
+    def update(self, problems: Iterable[Fault], now: float) -> None:
         present = dict.fromkeys(problems)
         self._warned.intersection_update(present)
         self._warn_at = {problem: time for problem, time in self._warn_at.items() if problem in present}
@@ -39,7 +39,7 @@ class ProblemLog:
             return
         is_first = not self._warned
         for problem in [problem for problem, time in self._warn_at.items() if time <= now]:
-            log.warning("%s", "; ".join(filter(None, [problem.text, labelled(problem.remedy)])))
+            log.warning("%s", "; ".join(filter(None, [problem.text, labelled(problem.fix)])))
             del self._warn_at[problem]
             self._warned.add(problem)
         if is_first:

@@ -13,7 +13,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 
-from pyovn.catalogue.fix import command, nbctl, setting_fix
+from pyovn.catalogue.fix import Fix, command, line_of, nbctl, setting_fix
 from pyovn.catalogue.releases import (
     OLDEST_NORTHD,
     OWN_RELEASE,
@@ -85,7 +85,7 @@ class UpgradeGuard:
 
         reasons = self._reasons_of_hosts(now)
         if problem := outdated_schema(schema_version):
-            reasons.append(PauseReason(problem, self._conversion()))
+            reasons.append(PauseReason(problem, line_of(self._conversion())))
         if not reasons:
             self._warn()
         if reasons == self._machine.pause_reasons:
@@ -122,7 +122,7 @@ class UpgradeGuard:
         roots = self._northbound.rows(nb.NBGlobal).values()
         return any(GlobalOptions.ignore_old_chassis(root.options) for root in roots)
 
-    def _conversion(self) -> str:
+    def _conversion(self) -> Fix:
         assert isinstance(self._southbound, Replica), "a database in this process has been converted at its start"
         advice = (
             f"this is an upgrade to {OWN_RELEASE}, so back up both databases first; if upstream's ovn-ctl starts "
@@ -181,10 +181,12 @@ def _old_hosts_reason(old_hosts: list[str], northd: Release) -> PauseReason:
             f"only if all these hosts are dead or pinned, run `{_OVERRIDE}` instead"
         )
         fix = fix.but(advice=advice)
-    return PauseReason(outdated_controllers(hosts), fix)
+    return PauseReason(outdated_controllers(hosts), line_of(fix))
 
 
 def _absent_hosts_reason(names: list[str]) -> PauseReason:
     hosts = _listed(names)
     problem = f"the old ovn-controller of chassis {hosts} has left, and gets {RETURN_S // 60} minutes to return"
-    return PauseReason(problem, upgrade_fix(hosts).but(advice=f"if no old host remains, `{_OVERRIDE}` ends the wait"))
+    return PauseReason(
+        problem, line_of(upgrade_fix(hosts).but(advice=f"if no old host remains, `{_OVERRIDE}` ends the wait"))
+    )

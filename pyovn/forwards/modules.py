@@ -28,6 +28,7 @@ MODULES = {
     "pyovn.cli.appctl": (
         f"from pyovn.programs.ovs_appctl import main; from pyovn.programs.ovn_appctl import main as main_ovn{_RUN}"
     ),
+    "pyovn.catalogue.evidence": "from pyovn.catalogue.fault import *; Evidence = Fault; evidence_of = fault_of",
     "pyovn.lab.tutorial": "from pyovn.forwards.tutorial import Played, Step, matches, parse, play",
     "pyovn.logical.actions.neighbours": "from pyovn.logical.actions.neighbors import *",
     "pyovn.openflow.action_parse": (

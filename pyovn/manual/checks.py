@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from inspect import getdoc
 
-from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.upstream import Difference
 from pyovn.diagnostics.tools.doctor.report import CHECKS
 from pyovn.manual.page import Entry, Heading, Page, Paragraph, Part

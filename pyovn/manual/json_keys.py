@@ -9,8 +9,9 @@ from inspect import getdoc
 from types import NoneType, UnionType
 from typing import get_args, get_origin, get_type_hints
 
-from pyovn.catalogue.evidence import Row
-from pyovn.cli.nbctl.problems import Finding, Summary
+from pyovn.catalogue.fault import Row
+from pyovn.catalogue.fix import Fix
+from pyovn.cli.nbctl.problems import ProblemEntry, Summary
 from pyovn.cli.why.check import CheckSummary
 from pyovn.cli.why.preview import PreviewSummary
 from pyovn.cli.why.text import is_in_json
@@ -37,13 +38,14 @@ _OUTPUTS: dict[str, tuple[type, ...]] = {
 """The classes that give each output its keys."""
 _NESTED: dict[type, str] = {
     Hop: "hop", Row: "row", TrafficLine: "traffic line", CheckResult: "result", TrafficChange: "traffic change",
-    FlowChange: "flow change", NewProblem: "new problem", Dependency: "dependency", Finding: "problem",
+    FlowChange: "flow change", NewProblem: "new problem", Dependency: "dependency", ProblemEntry: "problem",
     History: "history", Transaction: "transaction", ProbeResult: "probe", Suggestion: "suggestion",
     Step: "step", Concern: "concern",
 }  # fmt: skip
 """The names of the objects inside the outputs."""
 _OTHER_TYPES: dict[type, str] = {
     str: "string",
+    Fix: "string",
     int: "number",
     bool: "boolean",
     NoneType: "null",
@@ -83,7 +85,8 @@ def _keys(declared: type) -> Iterator[Entry]:
             yield Entry(name, _plain(docs[name]), _type_name(kind))
     if declared is Answer:
         yield from (
-            Entry(key, _plain(getdoc(getattr(Answer, key)) or ""), "list of string") for key in ("guesses", "blanks")
+            Entry(key, _plain(getdoc(getattr(Answer, key)) or ""), "list of string")
+            for key in ("guesses", "blanks", "run_on")
         )
 
 

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
+from pyovn.catalogue.fault import Fault
 from pyovn.core.number import whole_number
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY
 from pyovn.northd import allotted, ipam
 from pyovn.northd.allotted import DatapathKey, DynamicAddresses, LeftOut, Numbered, RetiredKeys
-from pyovn.northd.flow import Problem
 from pyovn.northd.key_positions import (
     DATAPATHS,
     Reached,
@@ -177,7 +177,7 @@ class Allotments:
         self._is_new = True
 
     @property
-    def problems(self) -> list[Problem]:
+    def problems(self) -> list[Fault]:
         """A problem for each request that could not be granted."""
         return [
             *(problem for kind in self._kinds for problem in kind.keys.problems.values()),

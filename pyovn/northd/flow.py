@@ -9,7 +9,7 @@ from pyovn import forward
 from pyovn.northd.pipeline import Stage
 
 if TYPE_CHECKING:
-    from pyovn.catalogue.evidence import Row
+    pass
 
 NEXT = "next;"
 DROP = "drop;"
@@ -68,34 +68,6 @@ class Flow(_FlowFields):
             call, f"{caller.f_code.co_filename.rpartition('/')[2]}:{caller.f_lineno}"
         )
         return tuple.__new__(cls, (stage, priority, match, actions, meter, port, desc, tracked, hint, source))
-
-
-class Problem(NamedTuple):
-    """A mistake in a northbound row; the rest of the network still compiles."""
-
-    table: str
-    row: str
-    """The row's name, or its uuid if it has none."""
-    fact: str
-    """A description of the mistake and its effect."""
-    remedy: str = ""
-    """The command that would fix the problem. It is a `Fix`, which knows its blanks and guesses."""
-
-    uuid: str = ""
-    """The row's uuid, if the problem concerns a single row."""
-    is_idle: bool = False
-    """The problem is only a warning: the row is valid, but has no effect yet, or none with upstream's programs."""
-    unknown: str = ""
-    """The key or value, if the only mistake is that this release does not know it."""
-    column: str = ""
-    """The column that is wrong, if it is a single one."""
-    blamed: Row | None = None
-    """The row that has to change, if that is another one."""
-
-    @property
-    def text(self) -> str:
-        """The problem in one line."""
-        return f"{self.table} {self.row}: {self.fact}"
 
 
 def quoted(name: str) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from pyovn.catalogue.fix import nbctl
+from pyovn.catalogue.fix import Fix, nbctl
 from pyovn.northd.bindings import owner
 from pyovn.northd.contents import COLLECTIONS, COMMON_FLOWS, MEMBERS
 from pyovn.northd.northd import Northd
@@ -66,7 +66,7 @@ class FlowRows:
                 uuids |= {here} if here and collection is COMMON_FLOWS else {placed.flow.hint, *rows}
         return [self._rows[uuid] for uuid in uuids if uuid in self._rows]
 
-    def removals(self, row: Table) -> Iterator[str]:
+    def removals(self, row: Table) -> Iterator[Fix]:
         """The ovn-nbctl commands that detach an ACL, NAT rule or similar row from each switch, router or group that
         uses it.
         """

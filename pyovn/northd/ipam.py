@@ -13,11 +13,11 @@ from ipaddress import IPv4Address
 from typing import NamedTuple
 
 from pyovn.catalogue.entries import with_address
-from pyovn.catalogue.fix import Blank, nbctl
+from pyovn.catalogue.fault import Fault, row_fault
+from pyovn.catalogue.fix import Blank, Fix, nbctl
 from pyovn.core.caches import clearable_cache
 from pyovn.northd import topology
 from pyovn.northd.addresses import eui64, number_of, parse_addresses, parse_mac, parse_network
-from pyovn.northd.flow import Problem
 from pyovn.northd.global_options import global_option
 from pyovn.northd.southbound.global_rows import usable_mac_prefix
 from pyovn.query import Engine, each, index, query, some
@@ -200,7 +200,7 @@ class Allotter:
     """The leases, by port UUID, that got no IPv4 address or not the requested one. They are retried when addresses are
     freed.
     """
-    problems: dict[str, Problem] = field(default_factory=dict)
+    problems: dict[str, Fault] = field(default_factory=dict)
     static: Collection[tuple[str, str]] | None = None
     """The (switch, address) pairs of `STATIC`. None until a port asks for a dynamic address, since most networks have
     no such port.
@@ -303,9 +303,9 @@ class Allotter:
         for lease in moving.values():
             self._take(lease, lease.wish)
 
-    def _wait(self, lease: Lease, fact: str, remedy: str) -> None:
+    def _wait(self, lease: Lease, fact: str, remedy: Fix) -> None:
         self.waiting[lease.request.port] = lease
-        self.problems[lease.request.port] = Problem("Logical_Switch_Port", lease.request.port, fact, remedy)
+        self.problems[lease.request.port] = row_fault("Logical_Switch_Port", lease.request.port, fact, remedy)
 
     def _give_macs(self, leases: list[Lease], static_macs: Collection[str]) -> None:
         """Assign MAC addresses.

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 from itertools import chain
 from typing import NamedTuple
 
+from pyovn.catalogue.fault import Fault, row_fault
 from pyovn.catalogue.fix import Blank, nbctl
-from pyovn.northd.flow import Problem
 from pyovn.northd.southbound.datapaths import ROUTER, KeyRequest
 
 MAX_DATAPATH_KEY = (1 << 24) - 1
@@ -95,7 +95,7 @@ class Keys:
         """With `cycles`, the scopes in which a key was newly assigned or freed. The caller clears this."""
         self.highest = 0
         """The highest key that was allowed in the last call of `allot`."""
-        self.problems: dict[tuple[str, str], Problem] = {}
+        self.problems: dict[tuple[str, str], Fault] = {}
 
     def release(self, requests: tuple[KeyRequest, ...]) -> Iterator[KeyRequest]:
         """Free the keys of withdrawn requests; yields the requests that held a key or were waiting for one."""
@@ -131,7 +131,7 @@ class Keys:
             free = self._next_in_cycle(request) if self.cycles else self._next_free(request)
             if free is None:
                 fact = f"all {self._kind} exhausted: {highest} are taken"
-                self.problems[request.scope, request.owner] = Problem("Tunnel key", request.owner, fact)
+                self.problems[request.scope, request.owner] = row_fault("Tunnel key", request.owner, fact)
                 self._short[request.owner] = request
             yield request, self._give(request, free) if free else None
         self._freed.clear()
@@ -221,7 +221,7 @@ class Keys:
         fact = f"requested-tnl-key {request.requested} is taken or out of range; another key is used instead"
         column = "other_config" if request.table == "Logical_Switch" else "options"
         remedy = nbctl("set", request.table, request.owner, f"{column}:requested-tnl-key=" + Blank("KEY"))
-        self.problems[request.scope, request.owner] = Problem(request.table, request.owner, fact, remedy)
+        self.problems[request.scope, request.owner] = row_fault(request.table, request.owner, fact, remedy)
 
     def _reset(self, request: KeyRequest) -> None:
         """Free the key of a request, and forget any problem with it."""

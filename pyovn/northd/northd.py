@@ -13,6 +13,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from pyovn.catalogue.fault import Fault, by_row
 from pyovn.core.caches import clear_caches
 from pyovn.core.machine import NEVER
 from pyovn.core.management import PauseReason
@@ -21,7 +22,6 @@ from pyovn.northd.allotments import Fed
 from pyovn.northd.allotted import Report, WithdrawnTag
 from pyovn.northd.compilation import Compilation
 from pyovn.northd.contents import COLLECTIONS
-from pyovn.northd.flow import Problem
 from pyovn.northd.problems.contents import PROBLEMS
 from pyovn.northd.southbound.fail_closed import fail_closed
 from pyovn.northd.tags import withdrawn_tags
@@ -212,12 +212,12 @@ class Northd:
         return self._compilation is None or self.db.catch_up((PROBLEMS,), UNITS_A_TURN)
 
     @property
-    def problems(self) -> list[Problem]:
+    def problems(self) -> list[Fault]:
         """Mistakes in northbound rows."""
         problems = list(self.db.items(PROBLEMS))
         if self._compilation is not None:
             problems += self._compilation.allotments.problems
-        return sorted(problems)
+        return by_row(problems)
 
     @property
     def left_out(self) -> list[str]:

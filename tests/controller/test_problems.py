@@ -1,5 +1,7 @@
 """Tests the problems that ovn-controller reports about settings and ports that it cannot implement."""
 
+from zlib import crc32
+
 import pytest
 
 from pyovn.controller.facts import IPSEC_MONITOR, IpsecMonitor
@@ -43,7 +45,7 @@ SENSELESS = 'Open_vSwitch: external_ids:ovn-monitor-all "yes" is neither true no
 def test_invalid_host_settings_are_reported(settings, texts):
     db = host(**settings)
     chassis(db, 0x50, "hv2", "192.0.2.2")
-    assert [problem.text for problem in db.take(PROBLEMS).gained] == texts
+    assert [problem.fault.sentence for problem in db.take(PROBLEMS).gained] == texts
 
 
 @pytest.mark.parametrize(
@@ -77,7 +79,7 @@ def test_missing_bridge_mapping_is_reported(options, text):
         tunnel_key=2,
         options={"l3gateway-chassis": "hv1"},
     )
-    assert [problem.text for problem in db.take(PROBLEMS).gained] == [text]
+    assert [problem.fault.sentence for problem in db.take(PROBLEMS).gained] == [text]
 
 
 @pytest.mark.parametrize(("shared", "problems"), [("true", 1), ("false", 0)])
@@ -87,7 +89,7 @@ def test_ha_chassis_group_with_flow_based_tunnels_is_reported_because_bfd_cannot
     for number, ref in ((0x61, OURS), (0x62, other)):
         feed(db, sb.HAChassis, uuid(number), chassis=ref, priority=number)
     feed(db, sb.HAChassisGroup, uuid(0x60), name="g", ha_chassis=(uuid(0x61), uuid(0x62)))
-    assert ["BFD" in problem.text for problem in db.take(PROBLEMS).gained] == [True] * problems
+    assert ["BFD" in problem.fault.sentence for problem in db.take(PROBLEMS).gained] == [True] * problems
 
 
 def rows(host, table):
@@ -115,9 +117,14 @@ def test_duplicate_encap_ip_is_skipped_and_reported(caplog):
     assert {row.ip for row in rows(hv, sb.Encap) if row.chassis_name == "hv1"} == {"192.0.2.1", "192.0.2.3"}
     message = "'hv2' already has encap ip '192.0.2.2' and type 'geneve', cannot duplicate on 'hv1'"
     assert caplog.messages.count(message) == 1
-    remedy = "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS"
+    remedy = "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.0.2.1,ADDRESS,192.0.2.3"
     assert [row.external_ids for row in rows(hv, sb.ChassisPrivate)] == [
-        {KEY: message, "ovn-remedies": remedy, "ovn-subjects": "host"}
+        {
+            KEY: message,
+            "ovn-remedies": remedy,
+            "ovn-subjects": "host",
+            "ovn-blanks": f"{crc32(remedy.encode()):08x} ADDRESS",
+        }
     ]
     # Without a tunnel address of its own, the host removes its Chassis rows.
     set_ips(hv, "192.0.2.2")

@@ -5,9 +5,8 @@ import json
 import pytest
 
 from pyovn.catalogue.acls import only_local_senders
-from pyovn.catalogue.fix import guesses_of
+from pyovn.catalogue.fix import guesses_of, line_of
 from pyovn.catalogue.hosts import Host, unmapped
-from pyovn.catalogue.reports import Report, decode, encode
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.report import examine
 from pyovn.schemas import nb
@@ -208,19 +207,6 @@ def test_floating_ip_that_is_also_the_snat_address_is_undefined_for_all_vms():
     lab.must("node1", "pyovn why vm1 vm2")
 
 
-def test_subjects_of_reports_do_not_depend_on_their_wording():
-    reports = [Report("any text", "", "port:vm1"), Report("Not claiming lport vm2, chassis", "true", "host")]
-    assert decode(encode(reports)) == reports
-
-
-def test_reports_of_earlier_releases_get_their_subjects():
-    texts = (
-        "Bridge 'br-ex' not found for network 'physnet1'\nNot claiming lport vm1, chassis a requested-chassis b\n"
-        "Unknown tunnel type: gre"
-    )
-    assert [report.subject for report in decode({"ovn-problems": texts})] == ["network:physnet1", "port:vm1", "host"]
-
-
 EMPTY_GROUP = (
     "pg-add guests vm1 -- pg-add nobody -- acl-add web from-lport 9 '(inport == @guests "
     "|| inport == @nobody) && icmp' drop"
@@ -298,7 +284,7 @@ def test_fix_for_a_segment_without_a_network_does_not_bridge_two_segments():
 
     hosts = [host("hv1", "public:br-ex,rack1:br-rack"), host("hv2", "public:br-ex,rack2:br-rack")]
     fault = unmapped(hosts[0], {"": "wire1", "rack2": "wire2"}, hosts, stated="public")
-    (fix,) = fault.remedy
+    fix = line_of(fault.fix)
     assert "wire1 options:network_name=NETWORK" in fix
     assert "rack1" in fix
     assert "public" not in fix

@@ -2,24 +2,38 @@
 
 import json
 
-from pyovn.catalogue.fix import Blank, Guess, atom, blanks_of, command, guesses_of, is_testable, nbctl, offered
-from pyovn.catalogue.reports import decode
+from pyovn.catalogue.fix import (
+    Blank,
+    Guess,
+    atom,
+    blanks_of,
+    chained,
+    command,
+    guesses_of,
+    is_testable,
+    labelled,
+    line_of,
+    nbctl,
+    offered,
+)
 from pyovn.lab import Network
-from pyovn.schemas.sb_settings import ChassisReports
 
 SIMILAR = Guess("r1-web", "ROUTERPORT", "its name is similar")
 
 
 def test_guess_keeps_its_label_inside_a_quoted_word_and_a_longer_line():
     fix = nbctl("set", "NAT", "rule", "logical_ip=" + atom(Guess("fd00::2", "IP", "the port has it")))
-    assert fix == """ovn-nbctl set NAT rule 'logical_ip="fd00::2"'"""
-    assert guesses_of([fix]) == guesses_of([fix + " && true"]) == ("fd00::2 is a guess: the port has it",)
+    assert line_of(fix) == """ovn-nbctl set NAT rule 'logical_ip="fd00::2"'"""
+    assert guesses_of([fix]) == guesses_of([chained(command("true"), fix)]) == ("fd00::2 is a guess: the port has it",)
     assert is_testable([fix])
 
 
 def test_fix_that_joins_networks_has_a_blank_instead_of_a_guess():
     fix = nbctl("lsp-add-router-port", "web", "link", SIMILAR, joins=True)
-    assert fix == "ovn-nbctl lsp-add-router-port web link ROUTERPORT  # ROUTERPORT may be r1-web: its name is similar"
+    assert (
+        line_of(fix)
+        == "ovn-nbctl lsp-add-router-port web link ROUTERPORT  # ROUTERPORT may be r1-web: its name is similar"
+    )
     assert blanks_of([fix]) == ("ROUTERPORT",)
     assert not guesses_of([fix]) and not is_testable([fix])
 
@@ -32,17 +46,7 @@ def test_fix_that_joins_networks_is_withheld_if_it_is_a_guess_as_a_whole():
 
 def test_blank_is_printed_only_if_some_value_can_work():
     assert offered([command("use", Blank("PORT", []))]) == ()
-    assert offered([command("use", Blank("PORT", ["b", "a"]))]) == ("use PORT  # PORT is one of a, b",)
-
-
-def test_report_of_a_host_has_its_blanks():
-    lines = [
-        "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS",
-        "ovn-nbctl set Logical_Switch_Port VM-1 options:a=b",
-    ]
-    reports = decode({ChassisReports.ovn_problems: "one\ntwo", ChassisReports.ovn_remedies: "\n".join(lines)})
-    assert [report.remedy for report in reports] == lines
-    assert [blanks_of([report.remedy]) for report in reports] == [("ADDRESS",), ()]
+    assert labelled(command("use", Blank("PORT", ["b", "a"]))) == "use PORT  # PORT is one of a, b"
 
 
 def test_port_whose_name_looks_like_a_placeholder_gets_a_tested_fix():

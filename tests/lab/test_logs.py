@@ -70,7 +70,7 @@ def test_every_logger_of_the_simulated_daemons_is_listed():
             text = "" if outside.search(str(path.relative_to(ROOT))) else path.read_text()
             names.update(map(ast.literal_eval, re.findall(r'getLogger\(("[^"]+")\)', text)))
             if package == "controller":
-                names.update(re.findall(r'Problem\(\s*"(\w+)",', text))
+                names.update(re.findall(r'_logged\(\s*"(\w+)",', text))
     assert names - set(MODULES) == set()
 
 

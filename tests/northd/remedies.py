@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from shlex import split
 
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import line_of
 from pyovn.cli.ctl.grammar import parse
 from pyovn.cli.nbctl import PROGRAM
 
@@ -13,3 +15,8 @@ def can_be_typed(remedy: str) -> bool:
     program, *words = split(remedy, comments=True)
     parse(PROGRAM, words)
     return program == PROGRAM.name
+
+
+def remedy_of(problem: Fault) -> str:
+    """The printed fix of a problem; empty if it has none."""
+    return line_of(problem.fix) if problem.fix else ""

@@ -75,4 +75,4 @@ def test_primary_address_chooses_the_subnet_for_which_a_port_relays() -> None:
 def test_port_that_lacks_its_primary_address_relays_nothing_and_is_reported(primary: str) -> None:
     found = with_two_subnets(dhcpv4_primary_ip=primary)
     (problem,) = engine(found).items(PROBLEMS)
-    assert not relay_flows(found) and "is not an IPv4 address of the port" in problem.fact
+    assert not relay_flows(found) and "is not an IPv4 address of the port" in problem.sentence

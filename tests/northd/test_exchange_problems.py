@@ -37,5 +37,5 @@ COMPLETE = {
     ],
 )
 def test_invalid_dynamic_routing_and_evpn_options_are_reported(rows: list[Table], facts: list[str]) -> None:
-    found = sorted(problem.fact for problem in engine(rows).items(PROBLEMS))
+    found = sorted(problem.sentence for problem in engine(rows).items(PROBLEMS))
     assert [fact[: len(begin)] for fact, begin in zip(found, facts, strict=True)] == facts

@@ -10,7 +10,7 @@ import pytest
 
 from pyovn.northd.problems.finder import shown
 from tests.diagnostics.picture.networks import ROUTED, Databases
-from tests.northd.remedies import can_be_typed
+from tests.northd.remedies import can_be_typed, remedy_of
 
 MADE_UP = "external_ids:made-by=cms"
 
@@ -20,7 +20,7 @@ def found(commands: str) -> dict[str, tuple[str, str]]:
     made = Databases(ROUTED)
     made.run(commands)
     changes = [change for store in (made.nb, made.sb) for change in store.take_changes()]
-    return {f"{problem.table} {problem.row}": (problem.fact, problem.remedy) for problem in shown(changes)}
+    return {f"{problem.table} {problem.row.name}": (problem.sentence, remedy_of(problem)) for problem in shown(changes)}
 
 
 @pytest.mark.parametrize(

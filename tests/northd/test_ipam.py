@@ -151,7 +151,7 @@ def test_port_in_a_full_subnet_gets_only_its_mac_until_an_ip_address_is_free() -
     )
     given = {row.name: row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)}
     assert given == {"a": "0a:00:00:00:00:03 10.0.0.2", "b": MAC}
-    assert [problem.row for problem in pair.northd.problems] == ["b"]
+    assert [problem.row.name for problem in pair.northd.problems] == ["b"]
     pair.commit_nb(Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "delete", ("a",))]))
     assert [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)] == [f"{MAC} 10.0.0.2"]
     assert not pair.northd.problems
@@ -207,7 +207,7 @@ def test_requested_address_is_not_taken_from_its_current_holder() -> None:
     pair = with_ports("10.0.0.0/24", "z", "a")
     ask(pair, a="dynamic 10.0.0.2")
     assert ipv4_of(pair) == {"z": "10.0.0.2", "a": "10.0.0.3"}
-    assert [problem.fact for problem in pair.northd.problems] == [
+    assert [problem.sentence for problem in pair.northd.problems] == [
         "addresses: another port has 10.0.0.2; 10.0.0.3 is used instead"
     ]
     assert not restart_differences(pair)

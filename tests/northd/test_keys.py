@@ -63,7 +63,7 @@ def test_existing_tunnel_keys_are_kept() -> None:
 def test_requested_key_is_granted_first_and_a_second_request_for_it_is_reported() -> None:
     keys = Keys(nothing_known)
     assert allot(keys, ask("a"), ask("b", 1), ask("c", 1)) == {"b": 1, "a": 2, "c": 3}
-    assert [problem.row for problem in keys.problems.values()] == ["c"]
+    assert [problem.row.name for problem in keys.problems.values()] == ["c"]
 
 
 def test_requested_datapath_key_beyond_24_bits_is_reported() -> None:
@@ -72,7 +72,7 @@ def test_requested_datapath_key_beyond_24_bits_is_reported() -> None:
         "transit": 16711683,
         "sw": 1,
     }
-    assert [problem.row for problem in keys.problems.values()] == ["sw"]
+    assert [problem.row.name for problem in keys.problems.values()] == ["sw"]
 
 
 def test_requested_key_displaces_an_assigned_one() -> None:
@@ -82,7 +82,7 @@ def test_requested_key_displaces_an_assigned_one() -> None:
     assert allot(keys, ask("a", 2)) == {"a": 2, "b": 4}
     list(keys.release((ask("b"),)))
     assert allot(keys, ask("b", 2), highest=3) == {"b": 1}
-    assert [problem.row for problem in keys.problems.values()] == ["b"]
+    assert [problem.row.name for problem in keys.problems.values()] == ["b"]
 
 
 def test_displaced_port_gets_no_key_if_none_is_free() -> None:
@@ -96,7 +96,7 @@ def test_refused_tunnel_key_request_is_granted_when_the_keys_holder_is_deleted()
     assert allot(keys, ask("a", 1), ask("b", 1), ask("c", 1)) == {"a": 1, "b": 2, "c": 3}
     list(keys.release((ask("a", 1),)))
     assert allot(keys) == {"b": 1, "c": 3}, "a port that is refused again keeps its key"
-    assert [problem.row for problem in keys.problems.values()] == ["c"]
+    assert [problem.row.name for problem in keys.problems.values()] == ["c"]
 
 
 def test_current_owner_keeps_a_key_that_two_rows_request() -> None:
@@ -107,7 +107,7 @@ def test_current_owner_keeps_a_key_that_two_rows_request() -> None:
 def test_row_whose_requested_tunnel_key_is_in_use_keeps_its_current_key() -> None:
     keys = Keys(lambda request: {"a": 1, "b": 5}[request.owner])
     assert allot(keys, ask("a", 1), ask("b", 1)) == {"a": 1, "b": 5}
-    assert [problem.row for problem in keys.problems.values()] == ["b"]
+    assert [problem.row.name for problem in keys.problems.values()] == ["b"]
 
 
 def test_gateway_port_gets_its_key_before_its_chassisredirect_port() -> None:
@@ -118,7 +118,7 @@ def test_each_datapath_has_its_own_key_range_and_exhaustion_is_reported() -> Non
     keys = Keys(nothing_known)
     assert allot(keys, ask("a", scope="x"), ask("b", scope="y"), highest=1) == {"a": 1, "b": 1}
     assert allot(keys, ask("c", scope="x"), highest=1) == {"c": None}
-    assert "all keys exhausted: 1 are taken" in keys.problems["x", "c"].fact
+    assert "all keys exhausted: 1 are taken" in keys.problems["x", "c"].sentence
 
 
 def test_row_without_a_key_gets_one_when_a_key_becomes_available() -> None:

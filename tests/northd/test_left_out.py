@@ -64,7 +64,7 @@ def test_switch_without_a_key_gets_its_datapath_when_a_key_becomes_free() -> Non
     left_out = set(names) - {row.nb_uuid for row in bindings}
     assert (len(left_out), len(pair.southbound(sb.IPMulticast))) == (1, len(bindings))
     (problem,) = pair.northd.problems
-    assert "all datapath tunnel ids exhausted" in problem.fact
+    assert "all datapath tunnel ids exhausted" in problem.sentence
     pair.commit_nb(Delete(nb.LogicalSwitch, by_uuid(names[7])))
     assert left_out <= {row.nb_uuid for row in pair.southbound(sb.DatapathBinding)}
     assert not pair.northd.problems

@@ -23,7 +23,7 @@ from pyovn.schemas.nb import (
     QoS,
 )
 from tests.northd.compiled import engine, port, router, router_port, switch, towards
-from tests.northd.remedies import can_be_typed
+from tests.northd.remedies import can_be_typed, remedy_of
 from tests.northd.router.gateways import at_a_gateway_port, at_a_gateway_router, distributed, snat
 from tests.northd.stores import Pair
 
@@ -169,8 +169,8 @@ def test_invalid_northbound_row_is_reported_with_its_name_the_error_and_a_fix(
     rows: Iterable[Table], row: str, fact: str
 ) -> None:
     (problem,) = engine(rows).items(PROBLEMS)
-    assert problem.row == row and fact in problem.fact
-    assert can_be_typed(problem.remedy)
+    assert problem.row.name == row and fact in problem.sentence
+    assert can_be_typed(remedy_of(problem))
 
 
 @pytest.mark.parametrize(
@@ -179,7 +179,7 @@ def test_invalid_northbound_row_is_reported_with_its_name_the_error_and_a_fix(
 def test_port_with_more_networks_than_forced_snat_distinguishes_is_reported(count, forced, reported):
     out = router_port("out", MAC, *(f"10.{10 + number}.0.1/24" for number in range(count)))
     problems = engine(router(out, options={"chassis": "hv1", "lb_force_snat_ip": forced})).items(PROBLEMS)
-    assert ["10.26.0.0/24" in problem.fact and can_be_typed(problem.remedy) for problem in problems] == [
+    assert ["10.26.0.0/24" in problem.sentence and can_be_typed(remedy_of(problem)) for problem in problems] == [
         True
     ] * reported
 
@@ -188,13 +188,13 @@ def test_fix_for_port_security_keeps_the_addresses_that_are_allowed_already():
     (problem,) = engine(switch(port("vm", f"{MAC} 10.0.0.2 fd00::2", port_security=(f"{MAC} 10.0.0.2",)))).items(
         PROBLEMS
     )
-    assert problem.remedy == f"ovn-nbctl lsp-set-port-security vm '{MAC} 10.0.0.2' '{MAC} fd00::2'"
+    assert remedy_of(problem) == f"ovn-nbctl lsp-set-port-security vm '{MAC} 10.0.0.2' '{MAC} fd00::2'"
 
 
 def test_policy_that_names_a_missing_port_is_listed_as_a_problem_but_not_logged():
     db = engine([LogicalRouterPolicy("p", match='inport == "later"', action="drop")])
     assert not db.items(PROBLEMS)
-    assert [problem.fact for problem in db.items(SHOWN)] == [
+    assert [problem.sentence for problem in db.items(SHOWN)] == [
         'match "inport == "later"" names the port "later", which does not exist'
     ]
 
@@ -277,5 +277,5 @@ def test_switch_loop_is_reported_at_each_of_its_ports() -> None:
         for letter in "abcd"
     ]
     problems = engine([*switches, *ends]).items(PROBLEMS)
-    assert sorted(problem.row for problem in problems) == ["a1", "a2", "b1", "b2", "c1", "c2"]
-    assert all("packets loop" in problem.fact for problem in problems)
+    assert sorted(problem.row.name for problem in problems) == ["a1", "a2", "b1", "b2", "c1", "c2"]
+    assert all("packets loop" in problem.sentence for problem in problems)

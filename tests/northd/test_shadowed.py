@@ -14,13 +14,14 @@ from pyovn.logical.parser import parse
 from pyovn.northd.problems.finder import Finder
 from pyovn.ovsdb.client.local import Local
 from tests.diagnostics.picture.networks import ROUTED, Databases
+from tests.northd.remedies import remedy_of
 
 GROUPS = "ovn-nbctl pg-add g vm1 vm3 -- create Address_Set name=few addresses=10.0.0.0/25,10.0.0.128/25"
 
 
 def shadowed(*acls):
     network = Databases(f"{ROUTED}{GROUPS} -- {' -- '.join(acls)}")
-    return network, [each for each in Finder(network.nb).find() if "shadowed" in each.fact]
+    return network, [each for each in Finder(network.nb).find() if "shadowed" in each.sentence]
 
 
 @pytest.mark.parametrize(
@@ -52,28 +53,28 @@ def test_shadowed_drop_is_reported(others, is_shadowed):
     network, found = shadowed(
         """acl-add web to-lport 5 'outport == "vm1" && ip4.src == 10.0.0.0/24 && tcp.dst == 22' drop""", *others
     )
-    assert [each.is_idle for each in found] == [False] * is_shadowed
+    assert [each.is_warning for each in found] == [False] * is_shadowed
     for problem in found:
-        network.run(problem.remedy)
-    assert not [each for each in Finder(Local(network.nb.database)).find() if "shadowed" in each.fact]
+        network.run(remedy_of(problem))
+    assert not [each for each in Finder(Local(network.nb.database)).find() if "shadowed" in each.sentence]
 
 
 def test_port_group_acl_is_reported_only_if_shadowed_on_all_its_switches():
     acls = "acl-add g to-lport 5 'outport == @g && udp' drop", """acl-add web to-lport 9 'outport == "vm1"' allow"""
     assert shadowed(*acls)[1] == []
     (problem,) = shadowed(*acls, "acl-add db to-lport 7 udp allow")[1]
-    assert problem.fact.startswith(
+    assert problem.sentence.startswith(
         'to-lport 5 drop "outport == @g && udp" has no effect: it is shadowed by ACL to-lport'
     )
-    assert problem.remedy.endswith(" priority=10")
+    assert remedy_of(problem).endswith(" priority=10")
 
 
 def test_shadowing_considers_tiers_and_is_harmless_if_both_acls_deny():
     assert shadowed("--tier=1 acl-add web to-lport 9 udp drop", "acl-add web to-lport 1 ip pass")[1] == []
     (problem,) = shadowed("--tier=1 acl-add web to-lport 9 udp drop", "acl-add web to-lport 1 ip allow")[1]
-    assert problem.remedy.endswith(" tier=0 priority=2")
+    assert remedy_of(problem).endswith(" tier=0 priority=2")
     (problem,) = shadowed("acl-add web to-lport 1 udp drop", "acl-add web to-lport 2 ip reject")[1]
-    assert problem.is_idle and not problem.remedy
+    assert problem.is_warning and not problem.remedy
 
 
 def test_acl_is_shadowed_exactly_when_others_cover_all_its_packets():
@@ -96,4 +97,4 @@ def test_shadowed_default_deny_rule_gets_no_advice_to_raise_its_priority():
     (problem,) = shadowed(
         *(f"acl-add g from-lport {rule}" for rule in ("1 'inport == @g && ip' drop", "2 'inport == @g && ip' allow"))
     )[1]
-    assert problem.is_idle and not problem.remedy
+    assert problem.is_warning and not problem.remedy

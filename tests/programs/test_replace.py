@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.catalogue.fix import line_of
 from pyovn.command_io.local_system import LocalSystem
 from pyovn.diagnostics.tools.doctor import replaced
 from pyovn.diagnostics.tools.doctor.node import Node
@@ -133,8 +134,8 @@ def test_doctor_reports_overwritten_files_and_a_missing_program(prefix, pyovn, m
     northd.write_text(northd.read_text().replace(str(BIN), "/removed"))
     (prefix / "share/ovn/ovn-sb.ovsschema").write_text(json.dumps(old_schema("ovn-sb.ovsschema")))
     missing, overwritten = replaced.replacements(node)
-    assert "has been removed" in missing.problem and output_of(northd).startswith("original")
-    assert overwritten.fix.startswith("pyovn replace schemas")
+    assert "has been removed" in missing.sentence and output_of(northd).startswith("original")
+    assert line_of(overwritten.fix).startswith("pyovn replace schemas")
 
     pyovn("replace ovn-northd")
     assert list(replaced.replacements(node)) == []

@@ -13,9 +13,9 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
 
+    from pyovn.catalogue.fault import Fault
     from pyovn.cli.client import Client
     from pyovn.cli.ctl.rows import Rows
-    from pyovn.northd.flow import Problem
     from pyovn.ovsdb.change import Change
 
 family = Family("Diagnosis commands")
@@ -69,7 +69,7 @@ def all_clear(*, has_hosts: bool) -> str:
     )
 
 
-def report(found: list[Finding], *, has_hosts: bool, is_json: bool, incomplete: Collection[str] = ()) -> str:
+def report(found: list[ProblemEntry], *, has_hosts: bool, is_json: bool, incomplete: Collection[str] = ()) -> str:
     """The output of the command."""
     from json import dumps
 
@@ -88,14 +88,14 @@ class Summary:
     """The number of warnings."""
     hosts_examined: bool
     """Whether the southbound database was read, without which the problems of hosts are missing."""
-    problems: list[Finding]
+    problems: list[ProblemEntry]
     """An entry for each row that has a problem, errors first."""
     incomplete: tuple[str, ...] = ()
     """For a directory, an archive or several zones, a sentence for each remote port whose zone was not given. Only
     present if there are any.
     """
 
-    def __init__(self, found: list[Finding], *, has_hosts: bool, incomplete: Collection[str] = ()) -> None:
+    def __init__(self, found: list[ProblemEntry], *, has_hosts: bool, incomplete: Collection[str] = ()) -> None:
         self.errors = sum(each.severity == ERROR for each in found)
         self.warnings = len(found) - self.errors
         self.hosts_examined = has_hosts
@@ -104,8 +104,8 @@ class Summary:
             self.incomplete = tuple(incomplete)
 
 
-class Finding:
-    """One entry of the output. Its attributes are the keys of the JSON."""
+class ProblemEntry:
+    """A `Fault` as the output has it. Its attributes are the keys of the JSON."""
 
     severity: str
     """`error` or `warning`."""
@@ -123,33 +123,37 @@ class Finding:
     """A sentence for each guess on which the fix rests."""
     blanks: tuple[str, ...]
     """The placeholders in the fix, for which the user must choose values."""
+    run_on: str
+    """The machine on which the fix must run, as in an answer. Empty for the machine on which this command has run."""
     zone: str = ""
     """The availability zone. Only present if several zones are examined."""
 
-    def __init__(self, text: str, problem: Problem | None = None) -> None:
-        from pyovn.catalogue.fix import blanks_of, guesses_of, offered
+    def __init__(self, fault: Fault) -> None:
+        from pyovn.catalogue.fix import blanks_of, guesses_of, line_of, offered
 
-        self.severity = WARNING if problem and problem.is_idle else ERROR
-        self.text = text
-        self.table = problem.table if problem else None
-        self.row = problem.row if problem else None
-        self.uuid = (problem.uuid or None) if problem else None
-        fixes = offered([problem.remedy]) if problem and problem.remedy else ()
-        self.fix = fixes[0] if fixes else None
+        fixes = offered([fault.fix]) if fault.fix else ()
+        self.severity = WARNING if fault.is_warning else ERROR
+        self.text = fault.text
+        self.table = fault.table or None
+        self.row = fault.row.name if fault.row else None
+        self.uuid = fault.uuid or None
+        self.fix = line_of(fixes[0]) if fixes else None
         self.guesses = guesses_of(fixes)
         self.blanks = blanks_of(fixes)
+        self.run_on = fixes[0].details.host if fixes else ""
 
-    def in_zone(self, zone: str) -> Finding:
+    def in_zone(self, zone: str) -> ProblemEntry:
         self.zone = zone
         return self
 
 
 def examined(
     rows: list[Change], southbound_changes: list[Change], notes: list[str], *, is_for_people: bool
-) -> list[Finding]:
+) -> list[ProblemEntry]:
     """The findings for the rows of a northbound database, and for those of the southbound tables `HOSTS`, if there are
     any.
     """
+    from pyovn.catalogue.fault import Fault
     from pyovn.core.printable import printable
     from pyovn.diagnostics.model.database.fetch import fetch_in
     from pyovn.diagnostics.model.database.scratch import scratch
@@ -176,42 +180,41 @@ def examined(
     if release := newer_release_in((fetch_in(copy), fetch_in(hosts))):
         notes.append(printable(note_on(release)))
 
-    def findings(some: Iterable[Problem]) -> list[Finding]:
+    def findings(some: Iterable[Fault]) -> list[ProblemEntry]:
         safe = list(with_owners_fixes(in_release(some, release), copy, hosts))
-        return [
-            Finding(each.text, each) for each in (with_readable_names(safe, fetch_in(copy)) if is_for_people else safe)
-        ]
+        return [ProblemEntry(each) for each in (with_readable_names(safe, fetch_in(copy)) if is_for_people else safe)]
 
-    found = [Finding(line) for line in left_out.splitlines()]
+    found = [ProblemEntry(Fault(line)) for line in left_out.splitlines()]
     found += findings(northd.problems)
     if not southbound_changes:
-        found += (Finding(f"Chassis {fact}") for fact in reported.splitlines())
+        found += (ProblemEntry(Fault(f"Chassis {fact}")) for fact in reported.splitlines())
     found += findings(other_problems)
     return found
 
 
-def _of_this_host(nb: Rows) -> list[Finding]:
+def _of_this_host(nb: Rows) -> list[ProblemEntry]:
     """The reason why this machine's `ovn-controller` cannot register its chassis, if there is one. The daemon is asked
     directly, because with a duplicate tunnel endpoint it has no southbound row in which to report the fault.
     """
+    from pyovn.catalogue.fault import Fault
     from pyovn.core.management import CHASSIS_FAILED, CHASSIS_STATUS, CHASSIS_UNREGISTERED
 
     status = (nb.ask_controller and nb.ask_controller(CHASSIS_STATUS)) or ""
     return (
-        [Finding(f"This host is {status.removeprefix(CHASSIS_FAILED).strip()}")]
+        [ProblemEntry(Fault(f"This host is {status.removeprefix(CHASSIS_FAILED).strip()}"))]
         if status.startswith(CHASSIS_UNREGISTERED)
         else []
     )
 
 
-def _summary(found: list[Finding]) -> str:
+def _summary(found: list[ProblemEntry]) -> str:
     """The text for people. Findings are alike if they differ only in their row, and in numbers and UUIDs."""
     import re
 
     from pyovn.core.listing import some_of
     from pyovn.core.printable import printable
 
-    groups: dict[tuple[object, ...], list[Finding]] = {}
+    groups: dict[tuple[object, ...], list[ProblemEntry]] = {}
     for each in found:
         words = tuple(word for word in each.text.removeprefix(f"{each.table} {each.row}: ").split() if word != each.row)
         pattern = re.sub(r"[0-9a-f]{8}-[0-9a-f-]{27}|\d+", "0", " ".join(words)) if each.row else each.text
@@ -230,7 +233,7 @@ def _summary(found: list[Finding]) -> str:
     return "".join(lines)
 
 
-def _lines(finding: Finding) -> str:
+def _lines(finding: ProblemEntry) -> str:
     """A problem, and below it the command that fixes it."""
     from pyovn.core.printable import printable
 

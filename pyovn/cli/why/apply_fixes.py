@@ -28,11 +28,10 @@ class PreviewClient(ReadOnlyClient):
         return [{"uuid": ["uuid", ""]} for _ in params[1:]]
 
 
-def apply_fixes(remedy: Sequence[str], preview: Preview) -> str:
+def apply_fixes(remedy: Sequence[Fix], preview: Preview) -> str:
     """Write the rows that the commands would cause. Returns the error, if there is one."""
     output = StringIO()
     for fix in remedy:
-        assert isinstance(fix, Fix)
         if not fix.change:
             continue
         arguments = [str(word) for word in fix.change]

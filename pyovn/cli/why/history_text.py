@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.fix import guesses_of
+from pyovn.catalogue.fix import guesses_of, line_of
 from pyovn.core.listing import counted
 from pyovn.diagnostics.tools.history.result import (
     History,
@@ -43,7 +43,7 @@ def history_lines(history: History, *, everything: bool) -> Iterator[str]:
         ("before", (history.before,)),
         ("after", (history.after,)),
         ("owner", history.owner),
-        ("fix", history.remedy),
+        ("fix", tuple(map(line_of, history.remedy))),
         ("guess", guesses_of(history.remedy)),
         ("change", history.advice),
         ("effect", (history.effect,)),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable, advice_for
 from pyovn.cli.ctl.grammar import MAX_TIMEOUT_S, TLS
 from pyovn.cli.ctl.program import takes
@@ -188,7 +190,10 @@ class QuestionRun:
         question and a function that asks it, only the availability zones that it needs are loaded.
         """
         if self.bundle:
-            return self.checked(self._network_of_zones(ends, ask))
+            network = self._network_of_zones(ends, ask)
+            if "outside" in self.options and self._name_ports_of_outside(network.northbound.fetch):
+                network = self._network_of_zones(ends, ask)
+            return self.checked(network)
         return self.checked(self._network_of_one_zone())
 
     def _network_of_one_zone(self) -> ReadNetwork:
@@ -305,7 +310,26 @@ class QuestionRun:
             from pyovn.diagnostics.model.outside.file import parse_outside
 
             self._outside = parse_outside(self.options["outside"], self.host.read(self.options["outside"]))
+            if not self.bundle:
+                # A probe also works on a host that has only the southbound database.
+                with suppress(Unreachable):
+                    self._name_ports_of_outside(self._northbound())
         return self._outside or DEFAULTS
+
+    def _northbound(self) -> Fetch:
+        from pyovn.diagnostics.model.database.fetch import typed
+
+        if is_file(self.remote(NORTHBOUND)):
+            return self._file_reader(NORTHBOUND)
+        return typed(self.open(NORTHBOUND).fetch)
+
+    def _name_ports_of_outside(self, northbound: Fetch) -> bool:
+        """Replace the shown names of ports in the user's entries by their own. Returns whether there were any."""
+        from pyovn.diagnostics.model.outside.port_names import with_own_names
+
+        written = self.outside()
+        self._outside = with_own_names(written, northbound)
+        return self._outside != written
 
     def checked(self, network: ReadNetwork) -> ReadNetwork:
         """Note a newer release, and warn about the user's entries that refer to nothing in a network. Raises `Unclear`

@@ -18,6 +18,7 @@ from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.engine.explain.listing import TrafficLine
+from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.diagnostics.model.database.row_changes import change_lines
 from pyovn.diagnostics.model.database.scratch import copy_of, scratch
 from pyovn.diagnostics.model.database.versions import note_on
@@ -25,6 +26,7 @@ from pyovn.diagnostics.model.network.errors import Unclear
 from pyovn.diagnostics.model.network.outside_model import Outside
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.model.outside.file import parse_outside
+from pyovn.diagnostics.model.outside.port_names import with_own_names
 from pyovn.diagnostics.tools.policy.consequences import MAX_STEPS, UNCHANGED, Consequences, FlowChange, consequences
 from pyovn.diagnostics.tools.policy.dependencies import Dependency
 from pyovn.diagnostics.tools.policy.difference import TrafficChange
@@ -34,6 +36,7 @@ from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import tables_of
+from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb, sb
 
 Networks: TypeAlias = tuple[ReadNetwork, ReadNetwork]
@@ -79,10 +82,10 @@ def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str
     `CommandError`, or `ServerError` if a server would refuse the transaction.
     """
     expectations = _expectations(trial)
-    outside = _outside(trial)
     if not trial.tables:
         return "Nothing would change.\n" if trial.preview else "", ""
     northbound = scratch(nb, as_insertions(nb, trial.tables, trial.schema_version))
+    outside = _outside(trial, northbound)
     prefix = next((row.options.get("mac_prefix") for row in northbound.rows(nb.NBGlobal).values()), None)
     if not northbound.rows(nb.NBGlobal):
         # Both the transaction and the copy's ovn-northd create a missing NB_Global row, and ovn-northd comes first.
@@ -118,7 +121,11 @@ def on_compiler(compiler: Northd, southbound: str, request: str) -> str:
     try:
         return json.dumps(
             [
-                *_judged(trial, expectations, Preview(northbound, copy_of(sb, compiler.sb), compiler, _outside(trial))),
+                *_judged(
+                    trial,
+                    expectations,
+                    Preview(northbound, copy_of(sb, compiler.sb), compiler, _outside(trial, northbound)),
+                ),
                 None,
             ]
         )
@@ -126,9 +133,9 @@ def on_compiler(compiler: Northd, southbound: str, request: str) -> str:
         return json.dumps(["", "", refused.error])
 
 
-def _outside(trial: Trial) -> Outside:
+def _outside(trial: Trial, northbound: Store) -> Outside:
     try:
-        return parse_outside(trial.outside, trial.outside_text)
+        return with_own_names(parse_outside(trial.outside, trial.outside_text), fetch_in(northbound))
     except Unclear as error:
         raise CommandError(printable(str(error))) from None
 

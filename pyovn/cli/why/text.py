@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
-from pyovn.catalogue.evidence import Row
-from pyovn.catalogue.fix import Fix, northbound_changes
+from pyovn.catalogue.fault import Row
+from pyovn.catalogue.fix import Fix, line_of, northbound_changes
 from pyovn.cli.why.scope import Section, scope_section, table_scope_section
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
@@ -40,7 +40,11 @@ def as_text(lines: Iterable[str]) -> str:
 
 def as_json(answer: object, indent: int | None = 2) -> str:
     """Format an answer as JSON."""
-    return json.dumps(answer, indent=indent, default=fields_of) + "\n"
+    return json.dumps(answer, indent=indent, default=_in_json) + "\n"
+
+
+def _in_json(value: object) -> object:
+    return line_of(value) if isinstance(value, Fix) else fields_of(value)
 
 
 def is_in_json(field: str) -> bool:
@@ -58,7 +62,7 @@ def fields_of(value: Any) -> dict[str, Any]:
         elif is_in_json(name):
             fields[name] = field
     if isinstance(value, Answer):
-        fields |= {"guesses": value.guesses, "blanks": value.blanks}
+        fields |= {"guesses": value.guesses, "blanks": value.blanks, "run_on": value.run_on}
     if isinstance(value, Answer) and value.owner:
         # Scripts for earlier releases read the cloud's command from this key.
         fields["owner"] = (*value.owner, *northbound_changes(value.remedy))
@@ -97,7 +101,7 @@ def _details(answer: Answer) -> Iterator[Section]:
     yield "owner", answer.owner
     yield "passes", [answer.passes]
 
-    yield "fix", answer.remedy
+    yield "fix", list(map(line_of, answer.remedy))
     yield "guess", answer.guesses
     yield "change", answer.advice
     if answer.effect:
@@ -116,7 +120,7 @@ def _details(answer: Answer) -> Iterator[Section]:
 
     if removal := answer.suggestion:
         yield "guess", [removal.sentence]
-        yield "try", removal.commands
+        yield "try", list(map(line_of, removal.commands))
         yield "effect", [removal.effect]
         yield "opens", removal.opens
         yield "closes", removal.closes
@@ -158,11 +162,9 @@ def _path(hops: tuple[Hop, ...]) -> str:
     return " → ".join(places)
 
 
-def _is_command(line: str) -> bool:
+def _is_command(fix: Fix) -> bool:
     """Whether a fix changes a database, and so could have an effect on other traffic."""
-    return isinstance(line, Fix) and (
-        line.details.is_northbound or line.words[0] in ("ovn-nbctl", "ovn-sbctl", "ovs-vsctl")
-    )
+    return fix.details.is_northbound or fix.program in ("ovn-nbctl", "ovn-sbctl", "ovs-vsctl")
 
 
 def _place(hop: Hop) -> str:

@@ -145,7 +145,7 @@ def undo(run: NodeRun) -> int:
         run.out.write(f"usage: {command.NAME} [--dry-run] [--all] [--json] [COMMIT...]\n{command.DESCRIPTION}\n")
         return 0
     try:
-        copy, contents = load(stored(run.node), options.last("file", "/var/lib/ovn/ovnnb_db.db"))
+        copy, contents = load(stored(run.node), command.database_file(options, "/var/lib/ovn/ovnnb_db.db"))
         print(
             *command.carry_out(options, copy, contents, run.node.connect, nbctl.default_remote(run.env)),
             sep="\n",

@@ -6,10 +6,11 @@ from collections.abc import Iterable, Iterator
 from typing import TypeAlias
 
 from pyovn.catalogue.addresses import SHARED, Owner, rivals, two_owners
-from pyovn.catalogue.entries import address_fix
-from pyovn.catalogue.fix import Blank, nbctl
+from pyovn.catalogue.entries import address_fix, network_replacement
+from pyovn.catalogue.fault import Fault, row_fault
+from pyovn.catalogue.fix import Blank, address_atom, nbctl
+from pyovn.core.value import replace
 from pyovn.northd import topology
-from pyovn.northd.flow import Problem
 from pyovn.northd.problems.hosts import PORT, ROUTER_PORT, is_bound
 from pyovn.northd.router.nat import nat
 from pyovn.query import Engine, index, query
@@ -18,7 +19,7 @@ from pyovn.schemas.nb_settings import SwitchPortOptions
 
 _Key: TypeAlias = tuple[tuple[str, int], str]
 """A physical network with its VLAN, and an address."""
-_Claim: TypeAlias = tuple[_Key, tuple[Owner, Problem]]
+_Claim: TypeAlias = tuple[_Key, tuple[Owner, Fault]]
 """An address, its owner, and the row and remedy to report if that owner has a rival."""
 
 
@@ -29,7 +30,7 @@ def _segments(db: Engine, switch: str) -> Iterator[tuple[str, int]]:
             yield SwitchPortOptions.network_name(row.options), row.tag_request or row.tag or 0
 
 
-def _claims(db: Engine, switch: str, addresses: Iterable[str], owner: Owner, problem: Problem) -> Iterator[_Claim]:
+def _claims(db: Engine, switch: str, addresses: Iterable[str], owner: Owner, problem: Fault) -> Iterator[_Claim]:
     for address in addresses:
         for segment in _segments(db, switch):
             yield (segment, address), (owner, problem)
@@ -48,19 +49,20 @@ def _of_port(db: Engine, ref: str) -> Iterator[_Claim]:
     peer = topology.router_port(db, port.peer) if port.peer else None
     if peer and peer.enabled and (place := peer.redirect or topology.gateway_chassis(db, peer.router)):
         owner = _router(db, peer)._replace(switch=port.switch)
-        problem = Problem(PORT, port.name, "", nbctl("set", ROUTER_PORT, peer.name, "mac=" + Blank("MAC")), ref)
-        yield from _claims(db, port.switch, [peer.mac], owner._replace(place=place), problem)
-        problem = problem._replace(remedy=nbctl("set", ROUTER_PORT, peer.name, "networks=" + Blank("IP/LENGTH")))
-        yield from _claims(
-            db, port.switch, [network.address for network in (*peer.ipv4, *peer.given_ipv6)], owner, problem
+        problem = row_fault(
+            PORT, port.name, "", nbctl("set", ROUTER_PORT, peer.name, "mac=" + address_atom(Blank("MAC"))), ref
         )
+        yield from _claims(db, port.switch, [peer.mac], owner._replace(place=place), problem)
+        for network in (*peer.ipv4, *peer.given_ipv6):
+            change = network_replacement(peer.name, f"{network.address}/{network.prefix}", Blank("IP/LENGTH"))
+            yield from _claims(db, port.switch, [network.address], owner, problem.with_fix(change))
     elif port.is_vif and is_bound(db, port.name) and (row := db.get(LogicalSwitchPort, ref)):
         owner = Owner(port.name, port.parent or port.name, port.switch)
         for entry in port.addresses:
             for address in (entry.mac, *(network.address for network in (*entry.ipv4, *entry.ipv6))):
                 blank = Blank("MAC" if address == entry.mac else "IP")
                 fix = address_fix(port.name, row.addresses, blank, instead_of=address)
-                yield from _claims(db, port.switch, [address], owner, Problem(PORT, port.name, "", fix or "", ref))
+                yield from _claims(db, port.switch, [address], owner, row_fault(PORT, port.name, "", fix, ref))
 
 
 def _of_nat(db: Engine, ref: str) -> Iterator[_Claim]:
@@ -71,11 +73,11 @@ def _of_nat(db: Engine, ref: str) -> Iterator[_Claim]:
         return
     address = rule.external.address
     owner = _router(db, rule.port)
-    problem = Problem(
+    problem = row_fault(
         "NAT",
         f"{rule.kind} {address} {rule.internal.address}",
         "",
-        nbctl("set", "NAT", ref, "external_ip=" + Blank("IP")),
+        nbctl("set", "NAT", ref, "external_ip=" + address_atom(Blank("IP"))),
         ref,
     )
     if rule.mac and rule.logical_port:
@@ -89,7 +91,7 @@ def _of_nat(db: Engine, ref: str) -> Iterator[_Claim]:
             side.switch,
             [rule.mac],
             owner,
-            problem._replace(remedy=nbctl("set", "NAT", ref, "external_mac=" + Blank("MAC"))),
+            problem.with_fix(nbctl("set", "NAT", ref, "external_mac=" + address_atom(Blank("MAC")))),
         )
     yield from _claims(db, side.switch, [address], owner, problem)
 
@@ -97,12 +99,12 @@ def _of_nat(db: Engine, ref: str) -> Iterator[_Claim]:
 _OWNERS = index((LogicalSwitchPort, _of_port), (NAT, _of_nat))
 
 
-def contested(db: Engine, key: _Key) -> Iterator[Problem]:
+def contested(db: Engine, key: _Key) -> Iterator[Fault]:
     """Reports an address with two owners, at the row of a port if one of them is a port."""
     problems = dict(_OWNERS(db, key))
     if pair := rivals(problems):
         blamed = pair[0] if pair[0].switch else pair[1]
-        yield problems[blamed]._replace(fact=two_owners(key[1], *pair))
+        yield replace(problems[blamed], sentence=two_owners(key[1], *pair))
 
 
 PARTS = ((_OWNERS, contested),)

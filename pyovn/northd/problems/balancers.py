@@ -9,15 +9,14 @@ from collections.abc import Callable, Iterator
 from ipaddress import ip_interface
 from typing import Any
 
-from pyovn.catalogue.evidence import Row
-from pyovn.catalogue.fix import Blank, atom, nbctl
+from pyovn.catalogue.fault import Fault, Row, row_fault
+from pyovn.catalogue.fix import Blank, address_atom, nbctl
 from pyovn.catalogue.health_checks import Backend, mapped_to_other_port, unmapped_backend, unusable_source
 from pyovn.core.listing import some_of
 from pyovn.northd import load_balancers, topology
 from pyovn.northd.backend_health import Probe, check_of, port_of, prober, probes_of
-from pyovn.northd.flow import Problem
 from pyovn.northd.load_balancers import Balancer, balancer, groups_of, holders, is_on, is_template, switches_by
-from pyovn.northd.problems.hosts import problem_of
+from pyovn.northd.problems.hosts import by_chassis_name
 from pyovn.northd.problems.switch_ports import BY_ADDRESS
 from pyovn.northd.vips import Vip, parse_endpoint
 from pyovn.query import Engine, query, some
@@ -26,7 +25,7 @@ from pyovn.schemas.nb import LoadBalancer, LoadBalancerHealthCheck, LogicalRoute
 TABLE = "Load_Balancer"
 
 
-def unmatched_checks(db: Engine, ref: str) -> Iterator[Problem]:
+def unmatched_checks(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a health check whose `vip` is no key of `vips`. It is only a warning if no VIP has its address either."""
     row = db.get(LoadBalancer, ref)
     found = balancer(db, ref)
@@ -49,12 +48,12 @@ def unmatched_checks(db: Engine, ref: str) -> Iterator[Problem]:
                 "set",
                 "Load_Balancer_Health_Check",
                 check.uuid,
-                "vip=" + atom(meant[0] if len(meant) == 1 else Blank("IP:PORT")),
+                "vip=" + address_atom(meant[0] if len(meant) == 1 else Blank("IP:PORT")),
             )
-            yield Problem(TABLE, row.name, fact, remedy, is_idle=not meant)
+            yield row_fault(TABLE, row.name, fact, remedy, is_warning=not meant)
 
 
-def mappings(db: Engine, ref: str) -> Iterator[Problem]:
+def mappings(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a checked backend without an entry in `ip_port_mappings`, and an entry whose source address
     is not free.
     """
@@ -65,7 +64,7 @@ def mappings(db: Engine, ref: str) -> Iterator[Problem]:
     addresses = {backend.address for vip in found.vips if check_of(db, found, vip) for backend in vip.backends}
     for address in sorted(addresses):
         if (f"[{address}]" if ":" in address else address) not in row.ip_port_mappings:
-            yield problem_of(db, unmapped_backend(_backend(db, found, address, _port_with(db, ref, address))))
+            yield by_chassis_name(db, unmapped_backend(_backend(db, found, address, _port_with(db, ref, address))))
     for probe in {probe.backend.address: probe for _, probe in probes_of(db, found)}.values():
         port = None if probe.az else port_of(db, probe)
         if port is None:
@@ -73,11 +72,11 @@ def mappings(db: Engine, ref: str) -> Iterator[Problem]:
         address = probe.backend.address
         owner = None if port.name in BY_ADDRESS(db, (port.switch, address)) else _port_with(db, ref, address)
         if owner is not None:
-            yield problem_of(db, mapped_to_other_port(_backend(db, found, address, owner), port.name))
+            yield by_chassis_name(db, mapped_to_other_port(_backend(db, found, address, owner), port.name))
         elif fault := unusable_source(
             _backend(db, found, address, port), probe.source, _rival(db, found, probe, port.switch)
         ):
-            yield problem_of(db, fault)
+            yield by_chassis_name(db, fault)
 
 
 def _port_with(db: Engine, ref: str, address: str) -> topology.SwitchPort | None:
@@ -148,7 +147,7 @@ def _tenant_switches(db: Engine, router: str) -> Iterator[str]:
             yield side.switch
 
 
-def lacking_switches(db: Engine, ref: str) -> Iterator[Problem]:
+def lacking_switches(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a router's load balancer that most of its switches have, but not all.
 
     A router balances only the traffic of its gateway, so the replies to the VMs of the other switches bypass it.
@@ -170,7 +169,7 @@ def lacking_switches(db: Engine, ref: str) -> Iterator[Problem]:
                 f"{some_of([name for name, _ in named])}, whose VMs cannot use {some_of([vip.key for vip in vips], 3)}"
             )
             words = [word for _, each in named for word in ("--", "ls-lb-add", each, ref)]
-            yield Problem(TABLE, found.name, fact, nbctl(*words[1:]))
+            yield row_fault(TABLE, found.name, fact, nbctl(*words[1:]))
 
 
 def _is_served(db: Engine, found: Balancer, vip: Vip, switch: str) -> bool:
@@ -183,7 +182,7 @@ def _is_served(db: Engine, found: Balancer, vip: Vip, switch: str) -> bool:
 
 _CHECKED = some(LoadBalancer, lambda row: bool(row.health_check) and row.protocol != "sctp" and not is_template(row))
 
-PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
+PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Fault]]], ...] = (
     (_CHECKED, unmatched_checks),
     (_CHECKED, mappings),
     (LoadBalancer, lacking_switches),

@@ -6,7 +6,8 @@ from collections.abc import Callable, Iterator
 from functools import wraps
 from typing import Any
 
-from pyovn.northd.flow import Problem
+from pyovn.catalogue.fault import Fault
+from pyovn.core.value import replace
 from pyovn.northd.problems import (
     addresses,
     balancers,
@@ -30,22 +31,22 @@ from pyovn.ovsdb.row import Table
 from pyovn.query import Engine, Index, each
 from pyovn.query.declared import Some
 
-Check = Callable[[Engine, Any], Iterator[Problem]]
+Check = Callable[[Engine, Any], Iterator[Fault]]
 
 
-def _with_rows(source: Any, check: Check, *, is_idle: bool = False) -> tuple[Any, Check]:
+def _with_rows(source: Any, check: Check, *, is_warning: bool = False) -> tuple[Any, Check]:
     """Wrap a check so that each problem in the checked table gets the UUID of its row.
 
-    `is_idle` marks all of the check's problems as harmless.
+    `is_warning` marks all of the check's problems as harmless.
     """
     table = getattr(getattr(source, "table", source), "__table__", "")
 
     @wraps(check)
-    def problems(db: Engine, item: Any) -> Iterator[Problem]:
+    def problems(db: Engine, item: Any) -> Iterator[Fault]:
         for problem in check(db, item):
-            yield problem._replace(
-                uuid=item if problem.table == table else problem.uuid, is_idle=is_idle or problem.is_idle
-            )
+            if problem.table == table:
+                problem = problem.with_row(uuid=item)
+            yield replace(problem, is_warning=True) if is_warning else problem
 
     return source, problems
 
@@ -72,7 +73,7 @@ _UNLOGGED = (
 
 _LOGGED = [_with_rows(*part) for part in _MISTAKES]
 _OF_ROWS = [_with_rows(*part) for part in _UNLOGGED]
-_WARNINGS = [_with_rows(*part, is_idle=True) for part in (*idle.PARTS, *upstream.PARTS)]
+_WARNINGS = [_with_rows(*part, is_warning=True) for part in (*idle.PARTS, *upstream.PARTS)]
 _OF_HOSTS = [_with_rows(*part) for part in hosts.PARTS]
 _OF_NEUTRON = [_with_rows(*part) for part in neutron.PARTS]
 
@@ -86,7 +87,7 @@ They concern hosts, shadowed ACLs, ports named in policies, and rows that have n
 """
 
 
-def problems_at(db: Engine, table: type[Table], ref: str) -> Iterator[Problem]:
+def problems_at(db: Engine, table: type[Table], ref: str) -> Iterator[Fault]:
     """The problems that the checks find for one row.
 
     `pyovn why` asks for those near a path. It examines the hosts by itself, because they decide its verdict.

@@ -7,6 +7,7 @@ from difflib import get_close_matches
 from typing import Any
 
 from pyovn.catalogue.entries import with_further_ip
+from pyovn.catalogue.fault import Fault, row_fault
 from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.core.caches import clearable_cache
 from pyovn.logical.actions.options import DHCPV4_OPTIONS, DHCPV6_OPTIONS
@@ -14,7 +15,6 @@ from pyovn.logical.actions.read import parse_actions
 from pyovn.logical.lexer import LogicalError
 from pyovn.northd import topology
 from pyovn.northd.addresses import parse_network
-from pyovn.northd.flow import Problem
 from pyovn.northd.registers import DHCP_RESULT
 from pyovn.northd.switch.dhcp import is_within
 from pyovn.query import Engine, some
@@ -47,7 +47,7 @@ def is_served(row: DHCPOptions) -> bool:
     )
 
 
-def options(db: Engine, ref: str) -> Iterator[Problem]:
+def options(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports unknown options and invalid values. Either makes ovn-controller send no options at all."""
     row = db.get(DHCPOptions, ref)
     subnet = parse_network(row.cidr) if row else None
@@ -63,7 +63,7 @@ def options(db: Engine, ref: str) -> Iterator[Problem]:
                 f"options:{name} is not a DHCP option{f'; did you mean {meant[0]}?' if meant else ''}; "
                 "no option is sent"
             )
-            yield Problem(
+            yield row_fault(
                 "DHCP_Options",
                 row.cidr,
                 fact,
@@ -72,12 +72,12 @@ def options(db: Engine, ref: str) -> Iterator[Problem]:
             )
         elif wrong:
             fact = f'options:{name} "{value}" cannot be sent: {wrong}; no option is sent'
-            yield Problem(
+            yield row_fault(
                 "DHCP_Options", row.cidr, fact, nbctl("set", "DHCP_Options", ref, f"options:{name}=" + Blank("VALUE"))
             )
 
 
-def client(db: Engine, ref: str) -> Iterator[Problem]:
+def client(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a port whose DHCP options lack a required key, or are for a subnet that does not contain its address."""
     row = db.get(LogicalSwitchPort, ref)
     port = topology.switch_port(db, ref)
@@ -93,7 +93,7 @@ def client(db: Engine, ref: str) -> Iterator[Problem]:
             remedy = nbctl(
                 "set", "DHCP_Options", options_row.uuid, *(f"options:{name}=" + Blank(name.upper()) for name in missing)
             )
-            yield Problem(
+            yield row_fault(
                 "DHCP_Options", options_row.cidr, f"lacks {', '.join(missing)}; its ports get no DHCP reply", remedy
             )
         own = [
@@ -107,10 +107,10 @@ def client(db: Engine, ref: str) -> Iterator[Problem]:
         if is_settled and not any(is_within(network, subnet) for network in own):
             fact = f"{column} are for {options_row.cidr}, in which the port has no address; it gets no DHCP reply"
             remedy = nbctl("lsp-set-addresses", row.name, *with_further_ip(row.addresses, Blank("IP")))
-            yield Problem("Logical_Switch_Port", row.name, fact, remedy)
+            yield row_fault("Logical_Switch_Port", row.name, fact, remedy)
 
 
-PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
+PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Fault]]], ...] = (
     (DHCPOptions, options),
     (some(LogicalSwitchPort, lambda row: bool(row.dhcpv4_options or row.dhcpv6_options)), client),
 )

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pyovn.northd.flow import Problem
+from pyovn.catalogue.fault import Fault, by_row
+from pyovn.core.value import replace
 from pyovn.northd.problems.contents import PROBLEMS, SHOWN
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.store import Store
@@ -15,12 +16,12 @@ SB_TABLES = (sb.Chassis, sb.ChassisPrivate, sb.DatapathBinding, sb.Encap, sb.Por
 """The southbound tables that describe the hosts, the tunnel keys and the release of ovn-northd."""
 
 
-def ordered(problems: Iterable[Problem]) -> list[Problem]:
+def ordered(problems: Iterable[Fault]) -> list[Fault]:
     """Mistakes sorted by row, followed by the rows that have no effect yet."""
-    return sorted(problems, key=lambda problem: (problem.is_idle, problem))
+    return sorted(by_row(problems), key=lambda problem: problem.is_warning)
 
 
-def in_release(problems: Iterable[Problem], newer_release: str) -> list[Problem]:
+def in_release(problems: Iterable[Fault], newer_release: str) -> list[Fault]:
     """In the database of a newer release, a key or value that pyovn does not know may be valid, and so is only a
     warning.
     """
@@ -28,19 +29,19 @@ def in_release(problems: Iterable[Problem], newer_release: str) -> list[Problem]
     for problem in problems:
         if newer_release and problem.unknown:
             fact = f"pyovn does not understand {problem.unknown}, which may be valid in {newer_release}"
-            problem = problem._replace(fact=fact, remedy="", is_idle=True)
+            problem = replace(problem, sentence=fact, remedy=(), is_warning=True)
         found.append(problem)
     return found
 
 
-def shown(changes: Iterable[Change]) -> list[Problem]:
+def shown(changes: Iterable[Change]) -> list[Fault]:
     """The problems that ovn-northd does not log (`SHOWN`), for databases that contain the rows in `changes`."""
     db = Engine()
     db.feed(changes)
     return ordered(db.items(SHOWN))
 
 
-def problems_of(changes: Iterable[Change], newer_release: str) -> list[Problem]:
+def problems_of(changes: Iterable[Change], newer_release: str) -> list[Fault]:
     """Like `Finder.find`, for databases that contain the rows in `changes`."""
     db = Engine()
     db.feed(changes)
@@ -60,7 +61,7 @@ class Finder:
         self._db.feed(changes)
         return bool(changes)
 
-    def find(self, newer_release: str = "") -> list[Problem]:
+    def find(self, newer_release: str = "") -> list[Fault]:
         """All current problems; rows that have no effect yet come last. See `in_release` for the argument."""
         self.read_changes()
         return ordered(in_release((*self._db.items(PROBLEMS), *self._db.items(SHOWN)), newer_release))

@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fault import Fault, Row, row_fault
 from pyovn.catalogue.fix import Blank, Guess, atom, nbctl
+from pyovn.catalogue.ports import virtual_port_fix
 from pyovn.core.listing import some_of
 from pyovn.logical.port_security import allows_source, entries_in_effect
 from pyovn.northd import topology
 from pyovn.northd.addresses import Network, number_of, parse_network
-from pyovn.northd.flow import Problem
 from pyovn.northd.problems import neutron
 from pyovn.northd.problems.hosts import PORT, has_hosts, is_bound
 from pyovn.northd.problems.switch_ports import BY_ADDRESS
@@ -23,10 +23,10 @@ from pyovn.query import Engine, some
 from pyovn.schemas.nb import NAT, LogicalRouter, LogicalSwitch, LogicalSwitchPort
 
 
-def _problem(rule: NAT, column: str, fact: str, value: str) -> Problem:
+def _problem(rule: NAT, column: str, fact: str, value: str) -> Fault:
     """The problem of a rule, with the fix that gives a column another value."""
     fix = nbctl("set", "NAT", rule.uuid, f"{column}=" + atom(value))
-    return Problem("NAT", f"{rule.type} {rule.external_ip} {rule.logical_ip}", fact, fix, column=column)
+    return row_fault("NAT", f"{rule.type} {rule.external_ip} {rule.logical_ip}", fact, fix, column=column)
 
 
 def _router_ports(db: Engine, rule: NAT) -> Iterator[topology.RouterPort]:
@@ -54,7 +54,7 @@ def _named(db: Engine, name: str | None) -> LogicalSwitchPort | None:
     return db.get(LogicalSwitchPort, refs[0]) if refs else None
 
 
-def at_other_port(db: Engine, ref: str) -> Iterator[Problem]:
+def at_other_port(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a `gateway_port` that lacks the subnet of the external address, if another gateway port of the router has
     it.
     """
@@ -75,7 +75,7 @@ def at_other_port(db: Engine, ref: str) -> Iterator[Problem]:
             return
 
 
-def distributed(db: Engine, ref: str) -> Iterator[Problem]:
+def distributed(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a rule with `external_mac` and `logical_port` that has another type, or that names the wrong port."""
     rule = db.get(NAT, ref)
     internal = parse_network(rule.logical_ip) if rule else None
@@ -119,7 +119,7 @@ def _may_have(db: Engine, row: LogicalSwitchPort, address: Network) -> bool:
     )
 
 
-def _for_other_port(db: Engine, rule: NAT, named: LogicalSwitchPort | None, holder: str) -> Problem:
+def _for_other_port(db: Engine, rule: NAT, named: LogicalSwitchPort | None, holder: str) -> Fault:
     fact = f"names the port {rule.logical_port}, but {holder} has {rule.logical_ip}"
     own = _addresses_of(db, named, ipv6=":" in rule.logical_ip) if named else []
     if own and db.find(NAT, "logical_port", holder):
@@ -127,7 +127,7 @@ def _for_other_port(db: Engine, rule: NAT, named: LogicalSwitchPort | None, hold
     return _problem(rule, "logical_port", fact, Guess(holder, "PORT", "either logical_port or logical_ip may be wrong"))
 
 
-def reserved_port(db: Engine, ref: str) -> Iterator[Problem]:
+def reserved_port(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a floating IP for a port without a VM, whose address the port security of other VMs lists.
 
     OVN sends the packets to that port, unless it is virtual.
@@ -156,24 +156,13 @@ def _listing(db: Engine, switch: str, address: str, owner: str) -> list[str]:
     return sorted(name for name in listing if name != owner and is_bound(db, name))
 
 
-def _not_virtual(rule: NAT, row: LogicalSwitchPort, users: list[str]) -> Problem:
+def _not_virtual(rule: NAT, row: LogicalSwitchPort, users: list[str]) -> Fault:
     fact = (
         f"leads to {row.name}, which has no VM; {some_of(users)} may use {rule.logical_ip}, but get its packets only "
         "through a virtual port"
     )
-    settings = (
-        "type=virtual",
-        "options:virtual-ip=" + atom(rule.logical_ip),
-        "options:virtual-parents=" + atom(",".join(users)),
-    )
-    fix = nbctl(
-        "set",
-        PORT,
-        row.name,
-        *settings,
-        guess=f"it is a guess that {row.name} only reserves the address; its VM may be stopped",
-    )
-    return Problem(
+    fix = virtual_port_fix(row.name, rule.logical_ip, users)
+    return row_fault(
         "NAT",
         f"{rule.type} {rule.external_ip} {rule.logical_ip}",
         fact,
@@ -182,7 +171,7 @@ def _not_virtual(rule: NAT, row: LogicalSwitchPort, users: list[str]) -> Problem
     )
 
 
-PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
+PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Fault]]], ...] = (
     (some(NAT, lambda row: row.gateway_port is not None), at_other_port),
     (some(NAT, lambda row: bool(row.external_mac and row.logical_port)), distributed),
     (some(NAT, lambda row: row.type != "snat"), reserved_port),

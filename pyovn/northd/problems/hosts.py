@@ -12,18 +12,19 @@ from difflib import get_close_matches
 from itertools import combinations
 from typing import Any
 
-from pyovn.catalogue.evidence import Evidence
-from pyovn.catalogue.fix import Blank, as_seen_on, nbctl, northbound_changes, setting_fix
+from pyovn.catalogue.entries import with_member
+from pyovn.catalogue.fault import Fault, row_fault
+from pyovn.catalogue.fix import Blank, Fix, joined, nbctl, northbound_changes, setting_fix
 from pyovn.catalogue.hosts import (
     Host,
     as_similar_name,
     hosts_of,
-    mapping_fix,
     network_fix,
     runs_controller,
     similar_network,
     unmapped,
 )
+from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.placement import GATEWAYS, changed_hostname, half_claimed, not_claimed
 from pyovn.catalogue.ports import (
     Lagging,
@@ -56,7 +57,6 @@ from pyovn.core.listing import some_of
 from pyovn.logical.hosts import listed, parse_bridge_mappings
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.northd import topology
-from pyovn.northd.flow import Problem
 from pyovn.ovsdb.row import Table
 from pyovn.packet.address_list import canonical_ip, is_loopback, is_unicast
 from pyovn.query import Engine, index, query, some
@@ -80,13 +80,10 @@ PORT = "Logical_Switch_Port"
 ROUTER_PORT = "Logical_Router_Port"
 
 
-def problem_of(db: Engine, fault: Evidence) -> Problem:
-    """A fault of the catalogue as a problem, which names a chassis by its `name`."""
-    row = fault.row
-    assert row is not None
-    host = all_hosts(db).get(row.uuid) if row.table == "Chassis" else None
-    remedy = fault.remedy[0] if fault.remedy else ""
-    return Problem(row.table, host.name if host else row.name, fault.sentence, remedy, row.uuid, column=row.column)
+def by_chassis_name(db: Engine, fault: Fault) -> Fault:
+    """A fault of the catalogue as `problems` lists it: a Chassis row has its `name`, and not its host name."""
+    host = all_hosts(db).get(fault.uuid) if fault.table == "Chassis" else None
+    return fault.with_row(name=host.name) if host else fault
 
 
 @query
@@ -142,7 +139,7 @@ def _chassis(db: Engine, name: str, *, by_host: bool = False) -> tuple[str, str]
     ) if meant else Blank("CHASSIS")
 
 
-def gateway(db: Engine, ref: str) -> Iterator[Problem]:
+def gateway(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a gateway port's `gateway_chassis` that does not exist."""
     row = db.get(LogicalRouterPort, ref)
     if row is None:
@@ -159,20 +156,21 @@ def gateway(db: Engine, ref: str) -> Iterator[Problem]:
                 "lrp-set-gateway-chassis",
                 row.name,
                 wrong[1],
+                *([member.priority] if member.priority else []),
             )
-            yield Problem(ROUTER_PORT, row.name, f"gateway_chassis: {wrong[0]}", remedy)
+            yield row_fault(ROUTER_PORT, row.name, f"gateway_chassis: {wrong[0]}", remedy)
 
 
-def gateway_router(db: Engine, ref: str) -> Iterator[Problem]:
+def gateway_router(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a gateway router whose `options:chassis` does not exist."""
     row = db.get(LogicalRouter, ref)
     wrong = _chassis(db, RouterOptions.chassis(row.options)) if row else None
     if row and wrong:
         remedy = nbctl("set", "Logical_Router", ref, "options:chassis=" + wrong[1])
-        yield Problem("Logical_Router", row.name, f"options:chassis: {wrong[0]}", remedy)
+        yield row_fault("Logical_Router", row.name, f"options:chassis: {wrong[0]}", remedy)
 
 
-def group(db: Engine, ref: str) -> Iterator[Problem]:
+def group(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports members of an HA chassis group whose chassis does not exist."""
     row = db.get(HAChassisGroup, ref)
     if row is None:
@@ -182,7 +180,7 @@ def group(db: Engine, ref: str) -> Iterator[Problem]:
         wrong = _chassis(db, member.chassis_name) if member else None
         if row and member and wrong:
             remedy = nbctl("set", "HA_Chassis", each, "chassis_name=" + wrong[1])
-            yield Problem("HA_Chassis_Group", row.name, f"ha_chassis: {wrong[0]}", remedy)
+            yield row_fault("HA_Chassis_Group", row.name, f"ha_chassis: {wrong[0]}", remedy)
 
 
 def _requests(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -196,14 +194,14 @@ _REQUESTS = index((_REQUESTING, _requests))
 
 
 @query
-def renamed(db: Engine, name: str) -> Iterator[Problem]:
+def renamed(db: Engine, name: str) -> Iterator[Fault]:
     """Reports a changed hostname, once for all ports that request it."""
     if _CHASSIS(db, name):
         return
     hosts = list(all_hosts(db).values())
     requests = {each: len(_REQUESTS(db, each)) for each in (name, *(host.hostname for host in hosts))}
     if fault := changed_hostname(name, hosts, requests):
-        yield problem_of(db, fault)
+        yield by_chassis_name(db, fault)
 
 
 def awaits_renamed_host(db: Engine, port: str) -> bool:
@@ -212,7 +210,7 @@ def awaits_renamed_host(db: Engine, port: str) -> bool:
     return len(names) == 1 and any(renamed(db, names[0]))
 
 
-def requested(db: Engine, ref: str) -> Iterator[Problem]:
+def requested(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a switch port whose `requested-chassis` does not exist, or is not the host of its parent port."""
     row = db.get(LogicalSwitchPort, ref)
     if row is None or awaits_renamed_host(db, row.name):
@@ -225,20 +223,26 @@ def requested(db: Engine, ref: str) -> Iterator[Problem]:
         and not parent.additional_chassis
         and (fault := _excluded(db, row.name, parent.chassis, parent.logical_port))
     ):
-        yield problem_of(db, fault)
+        yield by_chassis_name(db, fault)
         return
-    for name in SwitchPortOptions.requested_chassis(row.options).split(","):
+    names = SwitchPortOptions.requested_chassis(row.options).split(",")
+    for name in names:
         wrong = _chassis(db, name, by_host=True)
         if wrong and row.type == "remote":
             # A chassis with a similar name is another node.
-            yield problem_of(
+            yield by_chassis_name(
                 db, without_remote_host(Port(row.name, {SwitchPortOptions.requested_chassis: name}, title="the port"))
             )
         elif wrong:
-            yield Problem(PORT, row.name, f"options:requested-chassis: {wrong[0]}", request_fix(row.name, wrong[1]))
+            yield row_fault(
+                PORT,
+                row.name,
+                f"options:requested-chassis: {wrong[0]}",
+                request_fix(row.name, with_member(names, wrong[1], instead_of=name)),
+            )
 
 
-def _excluded(db: Engine, port: str, chassis: str | None, parent: str = "") -> Evidence | None:
+def _excluded(db: Engine, port: str, chassis: str | None, parent: str = "") -> Fault | None:
     """The fault if a port may not be on the host with this UUID."""
     row = _binding(db, port)
     hosts = all_hosts(db)
@@ -253,7 +257,7 @@ def _binding(db: Engine, port: str) -> sb.PortBinding | None:
     return next(iter(bindings_with(db, "logical_port", port)), None)
 
 
-def physical(db: Engine, ref: str) -> Iterator[Problem]:
+def physical(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a port whose `network_name` is in no chassis's bridge mappings."""
     row = db.get(LogicalSwitchPort, ref)
     network = SwitchPortOptions.network_name(row.options) if row else ""
@@ -261,7 +265,7 @@ def physical(db: Engine, ref: str) -> Iterator[Problem]:
         meant = similar_network(network, _NETWORKS(db, ""))
         unused = _unused(db, _NETWORKS(db, ""))
         fact = f'options:network_name: no host maps the network "{network}" to a bridge'
-        remedy = mapping_fix("", {network: Blank("BRIDGE")})
+        remedy = _new_mapping(db, network)
         switch = topology.switch_of(db, ref)
         segments = (db.get(LogicalSwitchPort, each) for each in topology.wires(db, switch)) if switch else ()
         mapped = {
@@ -273,7 +277,16 @@ def physical(db: Engine, ref: str) -> Iterator[Problem]:
         elif unused:
             fact += f"; either a mapping is missing, or the port is meant for {some_of(unused)}, which no port names"
         # A switch with several segments may have one without hosts.
-        yield Problem(PORT, row.name, fact, remedy, is_idle=bool(mapped))
+        yield row_fault(PORT, row.name, fact, remedy, is_warning=bool(mapped))
+
+
+def _new_mapping(db: Engine, network: str) -> Fix:
+    """The command that maps a further network. It repeats the other mappings, so they are a blank if hosts differ."""
+    hosts = filter(runs_controller, all_hosts(db).values())
+    present = {ChassisConfig.ovn_bridge_mappings(host.other_config) for host in hosts}
+    others = [Blank("ITS_OTHER_MAPPINGS")] if len(present) > 1 else filter(None, present)
+    mappings = joined(",", [*others, f"{network}:" + Blank("BRIDGE")])
+    return setting_fix("each host on that network", ChassisConfig.ovn_bridge_mappings, mappings, joins=True)
 
 
 def _named_network(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -291,11 +304,11 @@ def _unused(db: Engine, networks: Iterable[str]) -> list[str]:
     return sorted(network for network in networks if not _NAMING(db, network))
 
 
-def _unmapped(db: Engine, host: Host, localnets: dict[str, str]) -> Evidence | None:
+def _unmapped(db: Engine, host: Host, localnets: dict[str, str]) -> Fault | None:
     return unmapped(host, localnets, list(all_hosts(db).values()), _unused(db, host.mappings))
 
 
-def _mapping_remedy(db: Engine, port: str, chassis: str | None) -> str:
+def _mapping_remedy(db: Engine, port: str, chassis: str | None) -> Fix | None:
     """The fix for a report of a port whose physical network the host does not map.
 
     A host alone cannot tell which name is misspelled.
@@ -303,13 +316,13 @@ def _mapping_remedy(db: Engine, port: str, chassis: str | None) -> str:
     row = _binding(db, port)
     host = all_hosts(db).get(chassis or "")
     if row is None or host is None:
-        return ""
+        return None
     network = PortOptions.network_name(row.options)
     if _NETWORKS(db, network):
         fault = _unmapped(db, host, {network: port})
-        return as_seen_on(host.title, fault.remedy[0]) if fault else ""
+        return fault.fix if fault else None
     problems = (problem for ref in db.find(LogicalSwitchPort, "name", port) for problem in physical(db, ref))
-    return next((problem.remedy for problem in problems if northbound_changes([problem.remedy])), "")
+    return next((problem.fix for problem in problems if northbound_changes(problem.remedy)), None)
 
 
 def has_hosts(db: Engine) -> bool:
@@ -346,42 +359,45 @@ def _lagging_hosts(db: Engine) -> tuple[Lagging, ...]:
     return tuple(lagging)
 
 
-def unclaimed_port(db: Engine, port: Port) -> Evidence:
+def unclaimed_port(db: Engine, port: Port) -> Fault:
     """The fault of a VM's port that no host has claimed."""
     if _binding(db, port.name) is None:
         return not_compiled(port)
     return on_lagging_host(port, _lagging_hosts(db)) or unplugged(port)
 
 
-def reported(db: Engine, ref: str) -> Iterator[Problem]:
+def reported(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports the problems that a host's ovn-controller has written to its Chassis_Private row."""
     row = db.get(sb.ChassisPrivate, ref)
     if row is None:
         return
+    host = all_hosts(db).get(row.chassis or "")
     for report in decode(row.external_ids):
-        kind, _, name = report.subject.partition(":")
-        if kind == "port" and awaits_renamed_host(db, name):
+        is_unbound = report.kind is Kind.UNCLAIMED_PORT
+        if is_unbound and awaits_renamed_host(db, report.port):
             continue
-        remedy = report.remedy
-        if kind == "uplink":
-            remedy = _mapping_remedy(db, name, row.chassis) or remedy
-        elif kind == "port" and northbound_changes([remedy]) and (fault := _excluded(db, name, row.chassis)):
+        fix = report.fix
+        if report.kind is Kind.BRIDGE_MAPPING:
+            fix = _mapping_remedy(db, report.port, row.chassis) or fix
+        elif is_unbound and northbound_changes(report.remedy) and (fault := _excluded(db, report.port, row.chassis)):
             # The catalogue's fix also has its purpose, for the clouds.
-            remedy = fault.remedy[0]
-        yield Problem("Chassis", row.name, report.text, remedy, row.chassis or "")
+            fix = fault.fix
+        if fix and not fix.details.is_northbound:
+            fix = fix.but(host=host.title if host else row.name, is_host_implied=True)
+        yield row_fault("Chassis", row.name, report.sentence, fix, row.chassis or "")
 
 
-def gateway_peer(db: Engine, ref: str) -> Iterator[Problem]:
+def gateway_peer(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports the unbound chassisredirect port of a switch whose router port has a gateway."""
     row = db.get(sb.PortBinding, ref)
     side = _binding(db, PortOptions.distributed_port(row.options)) if row else None
     peer = _binding(db, PortOptions.peer(side.options)) if side else None
     bound = _binding(db, PortOptions.chassis_redirect_port(peer.options)) if peer else None
     if row and peer and bound and (host := all_hosts(db).get(bound.chassis or "")):
-        yield problem_of(db, half_claimed(peer.logical_port, row.logical_port, host))
+        yield by_chassis_name(db, half_claimed(peer.logical_port, row.logical_port, host))
 
 
-def unclaimed_gateway(db: Engine, ref: str) -> Iterator[Problem]:
+def unclaimed_gateway(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports the unbound chassisredirect port of a router, if one of its gateway chassis is registered."""
     row = db.get(sb.PortBinding, ref)
     if row is None:
@@ -390,7 +406,7 @@ def unclaimed_gateway(db: Engine, ref: str) -> Iterator[Problem]:
     for port in db.find(LogicalRouterPort, "name", name):
         registered = {host.name: host for host in all_hosts(db).values() if runs_controller(host)}
         if hosts := [registered[each] for each in _gateway_names(db, port) if each in registered]:
-            yield problem_of(db, not_claimed(name, row.logical_port, hosts))
+            yield by_chassis_name(db, not_claimed(name, row.logical_port, hosts))
 
 
 def _gateway_names(db: Engine, ref: str) -> list[str]:
@@ -402,7 +418,7 @@ def _gateway_names(db: Engine, ref: str) -> list[str]:
     return [member.chassis_name for member in sorted(filter(None, members), key=lambda member: -member.priority)]
 
 
-def gateway_mapping(db: Engine, ref: str) -> Iterator[Problem]:
+def gateway_mapping(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports an active gateway that lacks a bridge mapping which other hosts have."""
     row = db.get(sb.PortBinding, ref)
     port = row and (_binding(db, PortOptions.distributed_port(row.options)) or row)
@@ -410,7 +426,7 @@ def gateway_mapping(db: Engine, ref: str) -> Iterator[Problem]:
     if row and side and (host := all_hosts(db).get(row.chassis or "")):
         localnets = dict(_LOCALNETS(db, side.datapath))
         if any(_NETWORKS(db, network) for network in localnets) and (fault := _unmapped(db, host, localnets)):
-            yield problem_of(db, fault)
+            yield by_chassis_name(db, fault)
 
 
 def _localnet(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:
@@ -433,7 +449,7 @@ def _hosts_differ(db: Engine) -> bool:
     return len(_distinct(all_hosts(db).values())) > 1
 
 
-def missing_tunnels(db: Engine, datapath: str) -> Iterator[Problem]:
+def missing_tunnels(db: Engine, datapath: str) -> Iterator[Fault]:
     """Reports hosts that can have no tunnel, although both have VMs on a switch without a localnet port."""
     if not _hosts_differ(db) or _LOCALNETS(db, datapath):
         return
@@ -443,7 +459,7 @@ def missing_tunnels(db: Engine, datapath: str) -> Iterator[Problem]:
     ]
     for near, far in combinations(_distinct(used), 2):
         for kind in obstacles(near, far):
-            yield problem_of(db, tunnel_fault(kind, near, far, list(hosts.values())))
+            yield by_chassis_name(db, tunnel_fault(kind, near, far, list(hosts.values())))
 
 
 def _by_address(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -455,27 +471,28 @@ _BY_ADDRESS = index((sb.Encap, _by_address))
 """The names of chassis, by the addresses of their tunnel endpoints."""
 
 
-def endpoints(db: Engine, ref: str) -> Iterator[Problem]:
+def endpoints(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a tunnel endpoint that other hosts cannot reach, or whose address another chassis also uses."""
     row = all_hosts(db).get(ref)
     if row is None:
         return
-    remedy = setting_fix("", "ovn-encap-ip", Blank("ADDRESS"))
     for ip in sorted(row.ips):
+        ips = with_member(sorted(row.ips), Blank("ADDRESS"), instead_of=ip)
+        remedy = setting_fix(row.title, "ovn-encap-ip", ips, is_host_implied=True)
         sharing = set(_BY_ADDRESS(db, canonical_ip(ip))) - {row.name}
         if sharing:
-            yield Problem(
+            yield row_fault(
                 "Chassis", row.name, f"tunnel endpoint {ip} is also that of chassis {min(sharing)}", remedy, ref
             )
         elif not is_unicast(ip):
-            yield Problem("Chassis", row.name, f"tunnel endpoint {ip} is not a unicast IP address", remedy, ref)
+            yield row_fault("Chassis", row.name, f"tunnel endpoint {ip} is not a unicast IP address", remedy, ref)
         elif is_loopback(ip):
             others = sorted(
                 (other for other in all_hosts(db).values() if other is not row), key=lambda other: other.name
             )
             faults = (loopback_endpoint(row._replace(ips=frozenset([ip])), other) for other in others)
             if fault := next(filter(None, faults), None):
-                yield problem_of(db, fault)
+                yield by_chassis_name(db, fault)
 
 
 @query
@@ -484,12 +501,12 @@ def _has_current_flows(db: Engine) -> bool:
     return needs_current_controllers(northd_release(roots))
 
 
-def old_controller(db: Engine, ref: str) -> Iterator[Problem]:
+def old_controller(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a host whose ovn-controller is too old for the logical flows."""
     row = db.get(sb.Chassis, ref)
     if row is not None and controller_age(row) is ControllerAge.TOO_OLD and _has_current_flows(db):
         host = row.hostname or row.name
-        yield Problem("Chassis", row.name, outdated_controllers(host), upgrade_fix(host), ref)
+        yield row_fault("Chassis", row.name, outdated_controllers(host), upgrade_fix(host), ref)
 
 
 @query
@@ -505,7 +522,7 @@ def _uses_vxlan(db: Engine) -> bool:
     return len(hosts) > 1 and any("geneve" not in host.types for host in hosts)
 
 
-def datapath_key(db: Engine, ref: str) -> Iterator[Problem]:
+def datapath_key(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a switch or router whose tunnel key is too large for VXLAN. ovn-northd keeps the keys that it has
     assigned for Geneve.
     """
@@ -516,19 +533,19 @@ def datapath_key(db: Engine, ref: str) -> Iterator[Problem]:
         and _uses_vxlan(db)
         and (fault := large_datapath_key(row))
     ):
-        yield problem_of(db, fault)
+        yield by_chassis_name(db, fault)
 
 
-def port_key(db: Engine, ref: str) -> Iterator[Problem]:
+def port_key(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a bound port whose tunnel key is too large for VXLAN."""
     row = db.get(sb.PortBinding, ref)
     datapath = db.get(sb.DatapathBinding, row.datapath) if row else None
     if row and datapath and _uses_vxlan(db) and (fault := large_port_key(row, datapath)):
-        yield problem_of(db, fault)
+        yield by_chassis_name(db, fault)
 
 
 _UNBOUND_GATEWAYS = some(sb.PortBinding, lambda row: row.type == "chassisredirect" and not row.chassis)
-PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
+PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Fault]]], ...] = (
     (some(LogicalRouterPort, lambda row: bool(row.gateway_chassis)), gateway),
     (some(LogicalRouter, lambda row: RouterOptions.chassis in row.options), gateway_router),
     (HAChassisGroup, group),

@@ -11,18 +11,18 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from pyovn.catalogue.entries import address_fix
+from pyovn.catalogue.fault import Fault, row_fault
 from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.catalogue.placement import lacks_host
 from pyovn.catalogue.ports import Port, stranded
 from pyovn.northd import topology
-from pyovn.northd.flow import Problem
 from pyovn.northd.problems.hosts import (
     all_hosts,
     awaits_renamed_host,
     bindings_with,
+    by_chassis_name,
     has_hosts,
     is_bound,
-    problem_of,
     unclaimed_port,
 )
 from pyovn.northd.switch.dhcp import is_within
@@ -51,13 +51,13 @@ def _is_vm_port(row: LogicalSwitchPort) -> bool:
     return not row.type and not row.parent_name and not row.external_ids
 
 
-def machine(db: Engine, ref: str) -> Iterator[Problem]:
+def machine(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a VM port that is not bound to a chassis, or that is bound but disabled."""
     row = db.get(LogicalSwitchPort, ref)
     if row is None or not has_hosts(db):
         return
     if row.enabled is False and is_bound(db, row.name):
-        yield Problem(
+        yield row_fault(
             PORT,
             row.name,
             "is disabled, although its VM is attached to a host",
@@ -65,7 +65,7 @@ def machine(db: Engine, ref: str) -> Iterator[Problem]:
         )
     elif row.enabled is not False and not is_bound(db, row.name) and not awaits_renamed_host(db, row.name):
         port = Port(row.name, row.options, title="the port")
-        yield problem_of(db, stranded(port) if _has_lost_host(db, row.name) else unclaimed_port(db, port))
+        yield by_chassis_name(db, stranded(port) if _has_lost_host(db, row.name) else unclaimed_port(db, port))
 
 
 def _has_lost_host(db: Engine, name: str) -> bool:
@@ -76,26 +76,26 @@ def _has_lost_host(db: Engine, name: str) -> bool:
     )
 
 
-def unassigned(db: Engine, ref: str) -> Iterator[Problem]:
+def unassigned(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a port that asks for a dynamic address but was not assigned one."""
     row = db.get(LogicalSwitchPort, ref)
     port = topology.switch_port(db, ref)
     if row and port and not row.dynamic_addresses and any("dynamic" in text for text in row.addresses):
         fact = "addresses: no dynamic address was assigned; its switch needs a subnet with a free address"
-        yield Problem(
+        yield row_fault(
             PORT, row.name, fact, nbctl("set", "Logical_Switch", port.switch, "other_config:subnet=" + Blank("SUBNET"))
         )
 
 
-def outlet(db: Engine, ref: str) -> Iterator[Problem]:
+def outlet(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a localnet port without addresses, to which its switch sends only broadcasts."""
     row = db.get(LogicalSwitchPort, ref)
     if row and not row.addresses:
         fact = "addresses: without unknown, only broadcasts reach the physical network"
-        yield Problem(PORT, row.name, fact, nbctl("lsp-set-addresses", row.name, "unknown"))
+        yield row_fault(PORT, row.name, fact, nbctl("lsp-set-addresses", row.name, "unknown"))
 
 
-def dhcp(db: Engine, ref: str) -> Iterator[Problem]:
+def dhcp(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports DHCP options that no port uses."""
     row = db.get(DHCPOptions, ref)
     if (
@@ -104,27 +104,27 @@ def dhcp(db: Engine, ref: str) -> Iterator[Problem]:
         and not db.referrers(LogicalSwitchPort, "dhcpv6_options", ref)
     ):
         command = "lsp-set-dhcpv6-options" if ":" in row.cidr else "lsp-set-dhcpv4-options"
-        yield Problem("DHCP_Options", row.cidr, "no port uses these options", nbctl(command, Blank("PORT"), ref))
+        yield row_fault("DHCP_Options", row.cidr, "no port uses these options", nbctl(command, Blank("PORT"), ref))
 
 
-def balancer(db: Engine, ref: str) -> Iterator[Problem]:
+def balancer(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a load balancer that is not attached to any switch or router."""
     row = db.get(LoadBalancer, ref)
     if row and not any(
         db.referrers(table, "load_balancer", ref) for table in (LogicalSwitch, LogicalRouter, LoadBalancerGroup)
     ):
-        yield Problem(
+        yield row_fault(
             "Load_Balancer", row.name, "is not attached to a switch or router", nbctl("ls-lb-add", Blank("SWITCH"), ref)
         )
 
 
-def members(db: Engine, ref: str) -> Iterator[Problem]:
+def members(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a port group that has ACLs but no ports."""
     row = db.get(PortGroup, ref)
     # Skip Neutron's default drop group, which is empty at startup. It has no `external_ids`, so the filter for CMS rows
     # misses it.
     if row and row.acls and not row.ports and row.name != "neutron_pg_drop":
-        yield Problem(
+        yield row_fault(
             "Port_Group",
             row.name,
             "has ACLs but no ports, so the ACLs have no effect",
@@ -132,7 +132,7 @@ def members(db: Engine, ref: str) -> Iterator[Problem]:
         )
 
 
-def attached(db: Engine, ref: str) -> Iterator[Problem]:
+def attached(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a router port that is connected to neither a switch nor a peer.
 
     The port of a transit router may be connected in another availability zone, where its `requested-chassis` is.
@@ -144,7 +144,7 @@ def attached(db: Engine, ref: str) -> Iterator[Problem]:
         and not RouterPortOptions.requested_chassis(row.options)
         and not topology.PORTS_TOWARDS(db, row.name)
     ):
-        yield Problem(
+        yield row_fault(
             ROUTER_PORT,
             row.name,
             "nothing is connected to it",
@@ -152,7 +152,7 @@ def attached(db: Engine, ref: str) -> Iterator[Problem]:
         )
 
 
-def routed(db: Engine, ref: str) -> Iterator[Problem]:
+def routed(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a VM whose IPv4 address is outside the networks of all routers on its switch.
 
     If the switch leads to a physical network, a router there may serve further subnets.
@@ -174,10 +174,10 @@ def routed(db: Engine, ref: str) -> Iterator[Problem]:
             )
             row = db.get(LogicalSwitchPort, ref)
             fix = address_fix(port.name, row.addresses if row else (), Blank("IP"), instead_of=address.address)
-            yield Problem(PORT, port.name, fact, fix or "")
+            yield row_fault(PORT, port.name, fact, fix)
 
 
-PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
+PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Fault]]], ...] = (
     (some(LogicalSwitchPort, _is_vm_port), machine),
     (some(LogicalSwitchPort, _is_vm_port), routed),
     (some(DHCPOptions, _is_not_from_cms), dhcp),

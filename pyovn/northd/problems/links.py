@@ -8,14 +8,14 @@ from collections.abc import Callable, Iterator
 from difflib import get_close_matches
 from typing import Any
 
-from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.entries import network_replacement
+from pyovn.catalogue.fault import Fault, Row, row_fault
 from pyovn.catalogue.fix import Blank, Guess, atom, nbctl
 from pyovn.catalogue.links import foreign_output_port, missing_type
 from pyovn.core.listing import some_of
 from pyovn.northd import topology
 from pyovn.northd.addresses import Network, parse_networks
-from pyovn.northd.flow import Problem
-from pyovn.northd.problems.hosts import PORT, ROUTER_PORT, is_bound, problem_of
+from pyovn.northd.problems.hosts import PORT, ROUTER_PORT, by_chassis_name, is_bound
 from pyovn.northd.switch.dhcp import is_within
 from pyovn.query import Engine, index, some
 from pyovn.schemas.nb import (
@@ -69,7 +69,7 @@ def _record(db: Engine, switch: LogicalSwitch) -> str:
     return switch.name if is_unique else switch.uuid
 
 
-def in_several_switches(db: Engine, row: LogicalSwitchPort, holders: tuple[str, ...]) -> Problem:
+def in_several_switches(db: Engine, row: LogicalSwitchPort, holders: tuple[str, ...]) -> Fault:
     """The problem of a port that several switches have.
 
     The fix removes it from a switch to which it does not seem to belong.
@@ -93,9 +93,9 @@ def in_several_switches(db: Engine, row: LogicalSwitchPort, holders: tuple[str, 
                 _record(db, foreign), "SWITCH", f"{row.name} seems to belong to {homes[0].name}, which {reason}"
             )
             blamed = Row(SWITCH, foreign.name, "ports", foreign.uuid)
-            return Problem(PORT, row.name, fact, nbctl("remove", SWITCH, record, "ports", row.uuid), blamed=blamed)
+            return row_fault(PORT, row.name, fact, nbctl("remove", SWITCH, record, "ports", row.uuid), blamed=blamed)
     blank = Blank("SWITCH", [_record(db, switch) for switch in switches])
-    return Problem(PORT, row.name, fact, nbctl("remove", SWITCH, blank, "ports", row.uuid), column="name")
+    return row_fault(PORT, row.name, fact, nbctl("remove", SWITCH, blank, "ports", row.uuid), column="name")
 
 
 def _if_unattached(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -121,7 +121,7 @@ def _meant_router_port(db: Engine, side: LogicalSwitchPort) -> Guess | None:
     return None
 
 
-def without_router_port(db: Engine, side: LogicalSwitchPort) -> Problem:
+def without_router_port(db: Engine, side: LogicalSwitchPort) -> Fault:
     """The problem of a port of type router whose `router-port` is missing, or names no router port."""
     name = SwitchPortOptions.router_port(side.options)
     meant = _meant_router_port(db, side)
@@ -131,28 +131,28 @@ def without_router_port(db: Engine, side: LogicalSwitchPort) -> Problem:
         fact = "should lead to a router, but has no options:router-port"
     if meant or not name:
         setting = "options:router-port=" + atom(meant or Blank("ROUTERPORT"))
-        return Problem(PORT, side.name, fact, nbctl("set", PORT, side.name, setting, joins=True), column="options")
+        return row_fault(PORT, side.name, fact, nbctl("set", PORT, side.name, setting, joins=True), column="options")
     fix = nbctl(
         "lrp-add", Blank("ROUTER"), name, Blank("MAC"), Blank("IP/LENGTH"), joins=True, advice="if it has been deleted"
     )
-    return Problem(PORT, side.name, fact, fix, blamed=Row(ROUTER_PORT, name, "name"))
+    return row_fault(PORT, side.name, fact, fix, blamed=Row(ROUTER_PORT, name, "name"))
 
 
-def unnamed_router_port(db: Engine, ref: str) -> Iterator[Problem]:
+def unnamed_router_port(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a port of type router without `router-port`."""
     if row := db.get(LogicalSwitchPort, ref):
         yield without_router_port(db, row)
 
 
-def untyped(db: Engine, ref: str) -> Iterator[Problem]:
+def untyped(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a port that has the options of a link, but not its type."""
     row = db.get(LogicalSwitchPort, ref)
     fault = missing_type(row) if row else None
     if row and fault and not is_bound(db, row.name):
-        yield problem_of(db, fault)
+        yield by_chassis_name(db, fault)
 
 
-def output_port(db: Engine, ref: str) -> Iterator[Problem]:
+def output_port(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a route whose `output_port` belongs to another router. `routers.py` reports one that does not exist."""
     route = db.get(LogicalRouterStaticRoute, ref)
     port = topology.router_port_named(db, route.output_port or "") if route else None
@@ -161,7 +161,7 @@ def output_port(db: Engine, ref: str) -> Iterator[Problem]:
     holders = db.referrers(LogicalRouter, "static_routes", ref)
     for router in filter(None, (db.get(LogicalRouter, holder) for holder in holders)):
         if port not in router.ports:
-            yield problem_of(db, foreign_output_port(route, router.name, router.uuid, is_shared=len(holders) > 1))
+            yield by_chassis_name(db, foreign_output_port(route, router.name, router.uuid, is_shared=len(holders) > 1))
 
 
 def _by_network(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str, str, str], str]]:
@@ -176,7 +176,7 @@ _BY_NETWORK = index((LogicalRouterPort, _by_network))
 """The names of a router's ports by route table, address and subnet."""
 
 
-def repeated_network(db: Engine, ref: str) -> Iterator[Problem]:
+def repeated_network(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a router port that has the same address and subnet as another port of its router."""
     for key, name in _by_network(db, ref):
         _, _, address, subnet = key
@@ -186,15 +186,16 @@ def repeated_network(db: Engine, ref: str) -> Iterator[Problem]:
                 f"has {address} in {subnet}, like {others[0]}; the router sends the packets for that subnet through "
                 "only one of them"
             )
-            fix = nbctl("set", ROUTER_PORT, Blank("PORT", [others[0], name]), "networks=" + Blank("IP/LENGTH"))
-            yield Problem(ROUTER_PORT, name, fact, fix, column="networks")
+            old = f"{address}/{subnet.partition('/')[2]}"
+            fix = network_replacement(Blank("PORT", [others[0], name]), old, Blank("IP/LENGTH"))
+            yield row_fault(ROUTER_PORT, name, fact, fix, column="networks")
 
 
 def _has_link_option(row: LogicalSwitchPort) -> bool:
     return SwitchPortOptions.router_port in row.options or SwitchPortOptions.network_name in row.options
 
 
-PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
+PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Fault]]], ...] = (
     (
         some(LogicalSwitchPort, lambda row: row.type == "router" and not SwitchPortOptions.router_port(row.options)),
         unnamed_router_port,

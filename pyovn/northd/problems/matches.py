@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterator, Mapping
 from difflib import get_close_matches
 from typing import Any, NamedTuple
 
-from pyovn.catalogue.fix import Blank, Fix, Guess, atom, nbctl
+from pyovn.catalogue.fault import Fault, row_fault
+from pyovn.catalogue.fix import Blank, Fix, Guess, address_atom, nbctl
 from pyovn.catalogue.upstream import optional_groups
 from pyovn.core.caches import clearable_cache
 from pyovn.logical.expression import JOINTS, Compare
@@ -15,7 +16,6 @@ from pyovn.logical.lexer import LogicalError, spans
 from pyovn.logical.parser import Scope, parse
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.logical.uses import match_uses
-from pyovn.northd.flow import Problem
 from pyovn.ovsdb.row import Table
 from pyovn.query import Engine
 from pyovn.schemas.nb import (
@@ -84,24 +84,26 @@ def read(match: str) -> _ParsedMatch:
     return _ParsedMatch("", tuple(dict.fromkeys(ports)))
 
 
-def _problems(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Problem]:
+def _problems(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Fault]:
     """The mistakes in a row's match."""
     yield from _faults(db, table, ref, match, name)
     yield from _missing_ports(db, table, ref, match, name)
 
 
-def _faults(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Problem]:
+def _faults(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Fault]:
     """A match's syntax error, or else the address sets and port groups that it names and that do not exist."""
     parsed = read(match)
     kind = table.__table__
     if parsed.fault:
         fact = f'match "{match}" does not parse: {parsed.fault} It has no effect until it is corrected'
-        remedy = nbctl("set", kind, ref, "match=" + atom(_correct_spelling(match)))
-        yield Problem(kind, name or ref, fact, remedy, unknown=f'the match "{match}"', column="match")
+        remedy = nbctl("set", kind, ref, "match=" + address_atom(_correct_spelling(match)))
+        yield row_fault(kind, name or ref, fact, remedy, unknown=f'the match "{match}"', column="match")
         return
 
-    def missing(reference: str, effect: str, remedy: Fix) -> Problem:
-        return Problem(kind, name or ref, f'match "{match}" names {reference}, which does not exist; {effect}', remedy)
+    def missing(reference: str, effect: str, remedy: Fix) -> Fault:
+        return row_fault(
+            kind, name or ref, f'match "{match}" names {reference}, which does not exist; {effect}', remedy
+        )
 
     uses = match_uses(match)
     for address_set in uses.address_sets:
@@ -129,12 +131,12 @@ def _correct_spelling(match: str) -> str:
     return Blank("MATCH")
 
 
-def _missing_ports(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Problem]:
+def _missing_ports(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Fault]:
     kind = table.__table__
     for _, port in read(match).ports:
         if port and not _is_port(db, port):
             fact = f'match "{match}" names the port "{port}", which does not exist'
-            yield Problem(kind, name or ref, fact, nbctl("set", kind, ref, "match=" + Blank("MATCH")))
+            yield row_fault(kind, name or ref, fact, nbctl("set", kind, ref, "match=" + address_atom(Blank("MATCH"))))
 
 
 def _exists(db: Engine, kind: str, name: str) -> bool:
@@ -157,7 +159,7 @@ def _is_port(db: Engine, name: str) -> bool:
     return any(db.find(table, "name", port) for table in (LogicalSwitchPort, LogicalRouterPort) for port in names)
 
 
-def acl(db: Engine, ref: str) -> Iterator[Problem]:
+def acl(db: Engine, ref: str) -> Iterator[Fault]:
     """Check an ACL's match. A `from-lport` ACL cannot test `outport`, which is not set before the L2 lookup."""
     row = db.get(ACL, ref)
     if row is None:
@@ -165,22 +167,22 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
     yield from _problems(db, ACL, ref, row.match, row.name or "")
     if row.direction == "from-lport" and any(field == "outport" for field, _ in read(row.match).ports):
         fact = f'match "{row.match}" compares outport, which is set only for to-lport ACLs; it never matches'
-        yield Problem("ACL", row.name or ref, fact, nbctl("set", "ACL", ref, "direction=to-lport"))
+        yield row_fault("ACL", row.name or ref, fact, nbctl("set", "ACL", ref, "direction=to-lport"))
 
 
-def qos(db: Engine, ref: str) -> Iterator[Problem]:
+def qos(db: Engine, ref: str) -> Iterator[Fault]:
     """Check a QoS rule's match."""
     if row := db.get(QoS, ref):
         yield from _problems(db, QoS, ref, row.match)
 
 
-def policy(db: Engine, ref: str) -> Iterator[Problem]:
+def policy(db: Engine, ref: str) -> Iterator[Fault]:
     """Check a routing policy's match."""
     if row := db.get(LogicalRouterPolicy, ref):
         yield from _faults(db, LogicalRouterPolicy, ref, row.match)
 
 
-def policy_ports(db: Engine, ref: str) -> Iterator[Problem]:
+def policy_ports(db: Engine, ref: str) -> Iterator[Fault]:
     """Check that the ports in a routing policy's match exist.
 
     LXD and Incus create the ports after the policy, so ovn-northd does not log this problem.
@@ -189,20 +191,20 @@ def policy_ports(db: Engine, ref: str) -> Iterator[Problem]:
         yield from _missing_ports(db, LogicalRouterPolicy, ref, row.match)
 
 
-def translation(db: Engine, ref: str) -> Iterator[Problem]:
+def translation(db: Engine, ref: str) -> Iterator[Fault]:
     """Check the optional match of a NAT rule."""
     row = db.get(NAT, ref)
     if row and row.match:
         yield from _problems(db, NAT, ref, row.match)
 
 
-def mirror_rule(db: Engine, ref: str) -> Iterator[Problem]:
+def mirror_rule(db: Engine, ref: str) -> Iterator[Fault]:
     """Check a mirror rule's match."""
     if row := db.get(MirrorRule, ref):
         yield from _problems(db, MirrorRule, ref, row.match)
 
 
-PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
+PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Fault]]], ...] = (
     (ACL, acl),
     (QoS, qos),
     (NAT, translation),

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue import neutron
-from pyovn.northd.flow import Problem
-from pyovn.northd.problems.hosts import problem_of
+from pyovn.catalogue.fault import Fault
+from pyovn.northd.problems.hosts import by_chassis_name
 from pyovn.query import Engine, some
 from pyovn.schemas.nb import NAT, LogicalSwitchPort, PortGroup
 
 
-def security_groups(db: Engine, ref: str) -> Iterator[Problem]:
+def security_groups(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a port that is missing from the port group of one of its security groups."""
     port = db.get(LogicalSwitchPort, ref)
     if port is None:
@@ -20,10 +20,10 @@ def security_groups(db: Engine, ref: str) -> Iterator[Problem]:
     for name in neutron.expected_groups(port):
         for group_ref in db.find(PortGroup, "name", name):
             if group_ref not in holders and (group := db.get(PortGroup, group_ref)):
-                yield problem_of(db, neutron.missing_member(port, group))
+                yield by_chassis_name(db, neutron.missing_member(port, group))
 
 
-def floating_ip(db: Engine, ref: str) -> Iterator[Problem]:
+def floating_ip(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a floating IP that does not lead to its port."""
     rule = db.get(NAT, ref)
     if rule is None or neutron.FLOATING_IP_PORT not in rule.external_ids:
@@ -31,7 +31,7 @@ def floating_ip(db: Engine, ref: str) -> Iterator[Problem]:
     for port_ref in db.find(LogicalSwitchPort, "name", rule.external_ids[neutron.FLOATING_IP_PORT]):
         port = db.get(LogicalSwitchPort, port_ref)
         if port and (fault := neutron.misdirected_floating_ip(rule, port)):
-            yield problem_of(db, fault)
+            yield by_chassis_name(db, fault)
 
 
 PARTS = (

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
-from pyovn.catalogue.fix import Blank, nbctl
+from pyovn.catalogue.fault import Fault, row_fault
+from pyovn.catalogue.fix import Blank, Fix, nbctl
 from pyovn.core.caches import clearable_cache
-from pyovn.northd.flow import Problem
 from pyovn.ovsdb.row import Table, tables_of
 from pyovn.query import Engine, some
 from pyovn.query.declared import Some
@@ -34,7 +34,7 @@ def _fault(column: str, key: str, value: str) -> str:
     return "" if key == _ELSEWHERE.get(column) else fault(_DECLARED[column], key, value)
 
 
-def _remedy(table: str, ref: str, column: str, key: str) -> str:
+def _remedy(table: str, ref: str, column: str, key: str) -> Fix:
     """The command that corrects a misspelled key or an invalid value."""
     meant = nearest(_DECLARED[f"{table}.{column}"], key)
     if key in _DECLARED[f"{table}.{column}"].every or meant is None:
@@ -42,10 +42,10 @@ def _remedy(table: str, ref: str, column: str, key: str) -> str:
     return nbctl("set", table, ref, f"{column}:{meant}=" + Blank("VALUE"), "--", "remove", table, ref, column, key)
 
 
-def _looking_at(table: type[Table], columns: Sequence[str]) -> Callable[[Engine, str], Iterator[Problem]]:
+def _looking_at(table: type[Table], columns: Sequence[str]) -> Callable[[Engine, str], Iterator[Fault]]:
     """Build the check that finds invalid settings in the rows of a table."""
 
-    def problems(db: Engine, ref: str) -> Iterator[Problem]:
+    def problems(db: Engine, ref: str) -> Iterator[Fault]:
         row = db.get(table, ref)
         if row is None:
             return
@@ -55,7 +55,7 @@ def _looking_at(table: type[Table], columns: Sequence[str]) -> Callable[[Engine,
                 if found:
                     name = getattr(row, "name", "") or ref
                     remedy = _remedy(table.__table__, ref, column, key)
-                    yield Problem(table.__table__, name, found, remedy, unknown=f"{column}:{key}={value}")
+                    yield row_fault(table.__table__, name, found, remedy, unknown=f"{column}:{key}={value}")
 
     return problems
 
@@ -64,7 +64,7 @@ def _has_any(columns: Sequence[str], row: Table) -> bool:
     return any(getattr(row, column) for column in columns)
 
 
-def _parts() -> Iterator[tuple[Some, Callable[[Engine, str], Iterator[Problem]]]]:
+def _parts() -> Iterator[tuple[Some, Callable[[Engine, str], Iterator[Fault]]]]:
     for name, table in tables_of(nb).items():
         columns = [
             column for column in table.__columns__ if f"{name}.{column}" in _DECLARED and column != "external_ids"

@@ -12,16 +12,17 @@ from itertools import product
 from typing import Any
 
 from pyovn.catalogue.acls import only_local_senders, paired_groups, sender_groups
+from pyovn.catalogue.fault import Fault, row_fault
 from pyovn.catalogue.fix import nbctl
 from pyovn.catalogue.upstream import Difference, optional_groups, runs_upstream
+from pyovn.core.value import replace
 from pyovn.logical.annotate import annotate
 from pyovn.logical.cover import Box, TooComplex, boxes_of, has_gap, uncovered
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
 from pyovn.logical.uses import match_uses
-from pyovn.northd.flow import Problem
 from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
-from pyovn.northd.problems.hosts import all_hosts, bindings_with, problem_of
+from pyovn.northd.problems.hosts import all_hosts, bindings_with
 from pyovn.northd.problems.matches import FAMILY
 from pyovn.northd.southbound.groups import GROUP_ADDRESSES
 from pyovn.northd.switch.acl import REFUSING
@@ -115,7 +116,7 @@ def _switches_of(db: Engine, ref: str) -> list[str]:
     return sorted({*switches_with(db, "acls", ref), *(switch for group in groups for switch in _BESIDE(db, group))})
 
 
-def empty_groups(db: Engine, ref: str) -> Iterator[Problem]:
+def empty_groups(db: Engine, ref: str) -> Iterator[Fault]:
     """Warn of an ACL that selects packets on a switch although a port group in its match has no member there."""
     row = db.get(ACL, ref)
     if row is None:
@@ -133,10 +134,10 @@ def empty_groups(db: Engine, ref: str) -> Iterator[Problem]:
                 f"{Difference.EMPTY_PORT_GROUP.sentence}, so give each port group its own ACL if a host runs it"
             )
             fails_open = row.action in REFUSING and any(map(runs_upstream, all_hosts(db).values()))
-            yield Problem("ACL", row.name or ref, fact, is_idle=not fails_open)
+            yield row_fault("ACL", row.name or ref, fact, is_warning=not fails_open)
 
 
-def remote_senders(db: Engine, ref: str) -> Iterator[Problem]:
+def remote_senders(db: Engine, ref: str) -> Iterator[Fault]:
     """Warn of a `to-lport` ACL with a port group of senders, if a sender and a receiver are on different hosts.
 
     The receivers of an ACL that refuses packets are all VMs of the switch, unless it names them.
@@ -154,7 +155,7 @@ def remote_senders(db: Engine, ref: str) -> Iterator[Problem]:
         else:
             is_affected = row.action in REFUSING and any(_is_on_several_hosts(db, datapath) for datapath, _ in near)
         if is_affected:
-            yield problem_of(db, only_local_senders(row, group))._replace(row=row.name or ref, is_idle=True)
+            yield replace(only_local_senders(row, group), is_warning=True).with_row(name=row.name or ref)
             return
 
 
@@ -170,10 +171,10 @@ def _is_on_several_hosts(db: Engine, datapath: str) -> bool:
     return len({row.chassis for row in bindings_with(db, "datapath", datapath) if row.chassis and not row.type}) > 1
 
 
-def acl(db: Engine, ref: str) -> Iterator[Problem]:
+def acl(db: Engine, ref: str) -> Iterator[Fault]:
     """Report a shadowed ACL.
 
-    If the earlier ACLs all have its verdict, or it is a default rule, the ACL is reported as redundant (`is_idle`)
+    If the earlier ACLs all have its verdict, or it is a default rule, the ACL is reported as redundant (`is_warning`)
     rather than as a mistake.
     """
     row = db.get(ACL, ref)
@@ -209,7 +210,7 @@ def _is_default_deny(row: ACL) -> bool:
     return _verdict(row) == "drop" and uses.fields <= {"inport", "outport", "ip", "ip4", "ip6"} and not selects_ports
 
 
-def _problem(row: ACL, rivals: list[ACL]) -> Problem:
+def _problem(row: ACL, rivals: list[ACL]) -> Fault:
     named = [f"ACL {each.direction} {each.priority} {each.action}: {each.match}" for each in rivals]
     others = ", ".join(named[:MAX_NAMED]) + (f", and {len(named) - MAX_NAMED} more" if len(named) > MAX_NAMED else "")
     fact = f'{row.direction} {row.priority} {row.action} "{row.match}" has no effect: it is shadowed by {others}'
@@ -219,12 +220,12 @@ def _problem(row: ACL, rivals: list[ACL]) -> Problem:
     remedy = (
         nbctl("set", "ACL", row.uuid, *tier, f"priority={first.priority + 1}")
         if opposed and first.priority < MAX_PRIORITY
-        else ""
+        else None
     )
-    return Problem("ACL", row.name or row.uuid, fact, remedy, is_idle=not opposed)
+    return row_fault("ACL", row.name or row.uuid, fact, remedy, is_warning=not opposed)
 
 
-PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
+PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Fault]]], ...] = (
     (some(ACL, lambda row: not row.external_ids), acl),
     (some(ACL, lambda row: bool(optional_groups(row.match))), empty_groups),
     (some(ACL, lambda row: bool(sender_groups(row))), remote_senders),

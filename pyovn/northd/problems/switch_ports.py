@@ -9,14 +9,14 @@ from typing import Any
 
 from pyovn.catalogue.addresses import Holder, duplicate_fault
 from pyovn.catalogue.entries import with_entry
-from pyovn.catalogue.fix import Blank, Fix, Guess, nbctl
+from pyovn.catalogue.fault import Fault, row_fault
+from pyovn.catalogue.fix import Blank, Guess, nbctl
 from pyovn.catalogue.neutron import forbidden_fixed_ip
 from pyovn.catalogue.ports import Port, forbidden_virtual_ip
 from pyovn.logical.port_security import allows_source, entries_in_effect, parse_entry
 from pyovn.northd import topology
 from pyovn.northd.addresses import number_of
-from pyovn.northd.flow import Problem
-from pyovn.northd.problems.hosts import problem_of
+from pyovn.northd.problems.hosts import by_chassis_name
 from pyovn.northd.problems.links import in_several_switches, without_router_port
 from pyovn.northd.southbound.ports import TYPES
 from pyovn.northd.switch.arp_proxy import parse_proxy
@@ -35,7 +35,7 @@ WORDS = ("unknown", "router", "dynamic")
 PORT = "Logical_Switch_Port"
 
 
-def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
+def switch_port(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports invalid addresses, a port in two switches, and a missing peer.
 
     One query does all these checks, to save overhead on the many ports.
@@ -45,7 +45,7 @@ def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
         return
     for text in row.addresses:
         if text not in WORDS and "dynamic" not in text.split() and not _is_whole(text):
-            yield Problem(
+            yield row_fault(
                 PORT,
                 row.name,
                 f'addresses "{text}" is not "MAC [IP...]"; text after the last valid address is ignored',
@@ -56,7 +56,7 @@ def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
             effect = "the entry is ignored" + (
                 "" if entries_in_effect(row.port_security) else ", so port security is off"
             )
-            yield Problem(
+            yield row_fault(
                 PORT,
                 row.name,
                 f'port_security "{text}" is not "MAC [IP...]"; {effect}',
@@ -69,7 +69,7 @@ def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
         yield in_several_switches(db, row, holders)
     if row.parent_name and not db.find(LogicalSwitchPort, "name", row.parent_name):
         fact = f'parent_name "{row.parent_name}" names no port; no host can bind it'
-        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "parent_name=" + Blank("PORT")))
+        yield row_fault(PORT, row.name, fact, nbctl("set", PORT, row.name, "parent_name=" + Blank("PORT")))
     if row.type or row.options:
         yield from _ends(db, row)
     yield from _forbidden_address(db, row)
@@ -81,25 +81,25 @@ def _is_whole(text: str) -> bool:
     return parsed is not None and not parsed.rest
 
 
-def _ends(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
+def _ends(db: Engine, row: LogicalSwitchPort) -> Iterator[Fault]:
     name = SwitchPortOptions.router_port(row.options)
     if row.type == "router" and name and topology.router_port_named(db, name) is None:
         yield without_router_port(db, row)
     yield from _kind(db, row)
     if row.type == "localnet" and SwitchPortOptions.network_name not in row.options:
         remedy = nbctl("set", PORT, row.name, "options:network_name=" + Blank("NETWORK"), joins=True)
-        yield Problem(PORT, row.name, "a localnet port needs options:network_name", remedy)
+        yield row_fault(PORT, row.name, "a localnet port needs options:network_name", remedy)
 
 
-def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
+def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Fault]:
     """Reports an unknown port type, or missing or invalid options that the type requires."""
     if row.type != "router" and row.type not in TYPES:
         fact = f'type "{row.type}" is not known; the port is treated as a VM port'
-        yield Problem(PORT, row.name, fact, nbctl("lsp-set-type", row.name, ""), unknown=f"type={row.type}")
+        yield row_fault(PORT, row.name, fact, nbctl("lsp-set-type", row.name, ""), unknown=f"type={row.type}")
     port = topology.switch_port(db, row.uuid)
     if port is not None and port.type == "virtual" and (virtual_ip(port) is None or not any(parents(db, port))):
         fact = "a virtual port needs options:virtual-ip, and virtual-parents that are ports of its switch"
-        yield Problem(
+        yield row_fault(
             PORT,
             row.name,
             fact,
@@ -112,7 +112,7 @@ def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
             f'peer "{row.peer or ""}" is not a port of type switch that names this port as its peer; '
             "set the peer on both"
         )
-        yield Problem(
+        yield row_fault(
             PORT,
             row.name,
             fact,
@@ -121,10 +121,10 @@ def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
     proxied = SwitchPortOptions.arp_proxy(row.options)
     if SwitchPortOptions.arp_proxy in row.options and parse_proxy(proxied) is None:
         fact = f'options:arp_proxy "{proxied}" is not "[MAC] IP[/LEN]..."; it is ignored'
-        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "options:arp_proxy=" + Blank("IP")))
+        yield row_fault(PORT, row.name, fact, nbctl("set", PORT, row.name, "options:arp_proxy=" + Blank("IP")))
 
 
-def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
+def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Fault]:
     """Reports a port whose own address is not allowed by its port security."""
     port = topology.switch_port(db, row.uuid)
     entries = entries_in_effect(row.port_security)
@@ -138,25 +138,27 @@ def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
                 allows_source(entry, mac, 6 if network.is_ipv6 else 4, number_of(network.address)) for entry in entries
             ):
                 if fault := forbidden_fixed_ip(row, addresses.mac, network.address):
-                    yield problem_of(db, fault)
+                    yield by_chassis_name(db, fault)
                     continue
                 own = f"{addresses.mac} {network.address}"
                 fact = (
                     f"port_security does not allow {own}, which is the port's own address; "
                     "packets from that address are dropped"
                 )
-                yield Problem(PORT, port.name, fact, nbctl("lsp-set-port-security", port.name, *row.port_security, own))
+                yield row_fault(
+                    PORT, port.name, fact, nbctl("lsp-set-port-security", port.name, *row.port_security, own)
+                )
 
 
-def virtual_port(db: Engine, ref: str) -> Iterator[Problem]:
+def virtual_port(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a virtual port whose address the port security of all its parents forbids."""
     if port := topology.switch_port(db, ref):
         rows = filter(None, (db.get(LogicalSwitchPort, parent.uuid) for parent in parents(db, port)))
         if fault := forbidden_virtual_ip(Port(port.name, port.options), {row.name: row.port_security for row in rows}):
-            yield problem_of(db, fault)._replace(row=port.name)
+            yield fault.with_row(name=port.name)
 
 
-def forwarding_group(db: Engine, ref: str) -> Iterator[Problem]:
+def forwarding_group(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports child ports of a forwarding group that do not exist."""
     row = db.get(ForwardingGroup, ref)
     if row is None:
@@ -164,7 +166,7 @@ def forwarding_group(db: Engine, ref: str) -> Iterator[Problem]:
     for name in row.child_port:
         if not db.find(LogicalSwitchPort, "name", name):
             fact = f'child_port "{name}" does not exist; packets that are sent to it are lost'
-            yield Problem("Forwarding_Group", row.name, fact, nbctl("lsp-add", Blank("SWITCH"), name))
+            yield row_fault("Forwarding_Group", row.name, fact, nbctl("lsp-add", Blank("SWITCH"), name))
 
 
 def _addresses(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
@@ -180,7 +182,7 @@ BY_ADDRESS = index((LogicalSwitchPort, _addresses))
 """Port names by (switch UUID, IP address)."""
 
 
-def _shared_address(db: Engine, ref: str) -> Iterator[Problem]:
+def _shared_address(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports an IP address that two ports of a switch share, so that either may answer ARP requests for it."""
     for key, name in dict.fromkeys(_addresses(db, ref)):
         yield from _duplicate(db, key[1], name, BY_ADDRESS(db, key))
@@ -194,13 +196,13 @@ def _macs(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
 _BY_MAC = index((LogicalSwitchPort, _macs))
 
 
-def shared_mac(db: Engine, ref: str) -> Iterator[Problem]:
+def shared_mac(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a MAC address that two ports of a switch share."""
     for key, name in dict.fromkeys(_macs(db, ref)):
         yield from _duplicate(db, key[1], name, _BY_MAC(db, key))
 
 
-def _duplicate(db: Engine, address: str, name: str, holders: Iterable[str]) -> Iterator[Problem]:
+def _duplicate(db: Engine, address: str, name: str, holders: Iterable[str]) -> Iterator[Fault]:
     """The problem of a port if another one has its address and should keep it: a router's, or else one with an earlier
     name.
     """
@@ -212,12 +214,12 @@ def _duplicate(db: Engine, address: str, name: str, holders: Iterable[str]) -> I
         # one.
         new_ip = Blank("IP") if kept.kind == "router" else ""
         if fault := duplicate_fault(address, kept, own, new_ip):
-            problem = problem_of(db, fault)
+            problem = by_chassis_name(db, fault)
             if own.kind == "router":
-                problem = problem._replace(remedy="")
-            elif kept.kind != "router" and isinstance(problem.remedy, Fix):
+                problem = problem.with_fix(None)
+            elif kept.kind != "router" and problem.fix:
                 guess = f"{name} is a guess: if its VM uses the address, change {other} instead"
-                problem = problem._replace(remedy=problem.remedy.but(guess=guess))
+                problem = problem.with_fix(problem.fix.but(guess=guess))
             yield problem
             return
 
@@ -246,7 +248,7 @@ _JOINING = some(LogicalSwitchPort, lambda row: row.type == "switch")
 _JOINTS = index((_JOINING, _joints))
 
 
-def loop(db: Engine, ref: str) -> Iterator[Problem]:
+def loop(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports switches that are connected in a loop, in which broadcasts would circulate forever."""
     for here, (there, name) in _joints(db, ref):
         joint = {name, topology.joined(db, ref)}
@@ -258,7 +260,7 @@ def loop(db: Engine, ref: str) -> Iterator[Problem]:
             waiting += fresh
         if there in seen:
             fact = "peer: there is a second path to the other switch, so packets loop; remove one of the paths"
-            yield Problem(
+            yield row_fault(
                 PORT,
                 name,
                 fact,
@@ -267,7 +269,7 @@ def loop(db: Engine, ref: str) -> Iterator[Problem]:
             )
 
 
-PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
+PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Fault]]], ...] = (
     (LogicalSwitchPort, switch_port),
     (_JOINING, loop),
     (ForwardingGroup, forwarding_group),

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from pyovn.catalogue.fix import Blank, nbctl
+from pyovn.catalogue.fault import Fault, row_fault
+from pyovn.catalogue.fix import Blank, address_atom, atom, nbctl
 from pyovn.northd import topology
 from pyovn.northd.backend_health import mapping_of
-from pyovn.northd.flow import Problem, quoted
+from pyovn.northd.flow import quoted
 from pyovn.northd.function_health import active, fallback, port_name, probe_addresses
 from pyovn.northd.global_options import is_on
 from pyovn.northd.ipam import good_prefix, good_subnet
@@ -35,7 +36,7 @@ from pyovn.schemas.nb_settings import GlobalOptions, SwitchConfig
 SWITCH = "Logical_Switch"
 
 
-def switch(db: Engine, ref: str) -> Iterator[Problem]:
+def switch(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports an invalid `subnet` or `ipv6_prefix`, and network functions that the switch cannot reach."""
     facts = topology.switch(db, ref)
     yield from reachable_functions(db, ref)
@@ -46,10 +47,10 @@ def switch(db: Engine, ref: str) -> Iterator[Problem]:
         if text and not is_valid(text):
             fact = f'other_config:{key} "{text}" is not a valid network; it is ignored'
             remedy = nbctl("set", SWITCH, ref, f"other_config:{key}=" + Blank("NETWORK"))
-            yield Problem(SWITCH, facts.name, fact, remedy)
+            yield row_fault(SWITCH, facts.name, fact, remedy)
 
 
-def routed_vlan(db: Engine, ref: str) -> Iterator[Problem]:
+def routed_vlan(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a switch whose localnet port sees only one direction of routed connections, and drops their replies as
     invalid.
 
@@ -73,7 +74,7 @@ def routed_vlan(db: Engine, ref: str) -> Iterator[Problem]:
         "and ACLs; attach the load balancer only to the router"
     )
     remedy = nbctl("ls-lb-del", side.switch, Blank("LOAD_BALANCER"))
-    yield Problem(SWITCH, facts.name, fact, remedy, side.switch, column="load_balancer")
+    yield row_fault(SWITCH, facts.name, fact, remedy, side.switch, column="load_balancer")
 
 
 def _is_bypassed(db: Engine, port: topology.RouterPort) -> bool:
@@ -85,7 +86,7 @@ def _is_bypassed(db: Engine, port: topology.RouterPort) -> bool:
     return any(each and not each.redirect and not arp_responder_chassis(db, each) for each in ports)
 
 
-def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:
+def load_balancer(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports an invalid VIP or backend, backends of another address family, or a mismatch in the use of L4 ports."""
     row = db.get(LoadBalancer, ref)
     if row is None:
@@ -98,11 +99,14 @@ def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:
                 f'vips "{key}" = "{value}" is not IP[:PORT] with backends IP[:PORT] of the same family; '
                 "a VIP with a port needs backends with ports"
             )
-            remedy = nbctl("lb-del", ref, key, "--", "lb-add", row.name, Blank("IP:PORT"), Blank("IP:PORT,IP:PORT"))
-            yield Problem("Load_Balancer", row.name, f"{fact}; it is ignored", remedy)
+            # `lb-del` would delete the load balancer with its last VIP, and detach it from its switches.
+            entry = "vips:" + address_atom(Blank("VIP")) + "=" + address_atom(Blank("BACKENDS"))
+            removal = "remove", "Load_Balancer", ref, "vips", atom(key)
+            remedy = nbctl(*removal, "--", "set", "Load_Balancer", ref, entry)
+            yield row_fault("Load_Balancer", row.name, f"{fact}; it is ignored", remedy)
 
 
-def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
+def port_mappings(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports an entry of `ip_port_mappings` that is invalid or names no port.
 
     The message for an invalid one quotes all entries, so it is logged again when any entry changes.
@@ -121,44 +125,44 @@ def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
         except ValueError as error:
             fact = f"{error}; the backend is skipped; ip_port_mappings are {all_mappings}"
         remedy = nbctl("set", "Load_Balancer", ref, f"ip_port_mappings:{quoted(backend.address)}=" + Blank("PORT:IP"))
-        yield Problem("Load_Balancer", row.name, fact, remedy, column="ip_port_mappings")
+        yield row_fault("Load_Balancer", row.name, fact, remedy, column="ip_port_mappings")
 
 
-def sctp_health_checks(db: Engine, ref: str) -> Iterator[Problem]:
+def sctp_health_checks(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports the health checks of an SCTP load balancer."""
     row = db.get(LoadBalancer, ref)
     if row is not None and row.protocol == "sctp" and row.health_check:
         fact = "health_check is ignored, because OVN cannot probe SCTP; all backends get connections"
-        yield Problem("Load_Balancer", row.name, fact, nbctl("clear", "Load_Balancer", ref, "health_check"))
+        yield row_fault("Load_Balancer", row.name, fact, nbctl("clear", "Load_Balancer", ref, "health_check"))
 
 
-def qos(db: Engine, ref: str) -> Iterator[Problem]:
+def qos(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a DSCP value above 63."""
     row = db.get(QoS, ref)
     if row is not None and row.action.get("dscp", 0) > MAX_DSCP:
         fact = f"Bad 'dscp' value {row.action['dscp']} in action: it is more than {MAX_DSCP}, and ignored"
-        yield Problem("QoS", ref, fact, nbctl("set", "QoS", ref, "action:dscp=" + Blank("DSCP")))
+        yield row_fault("QoS", ref, fact, nbctl("set", "QoS", ref, "action:dscp=" + Blank("DSCP")))
 
 
-def acl(db: Engine, ref: str) -> Iterator[Problem]:
+def acl(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a log meter that does not exist, or a network function group on an ACL whose action does not
     support one.
     """
     row = db.get(ACL, ref)
     if row is not None and row.log and row.meter and not db.find(Meter, "name", row.meter):
         fact = f'meter "{row.meter}" does not exist; the log rate is not limited until you create it with meter-add'
-        yield Problem("ACL", row.name or ref, fact, nbctl("meter-add", row.meter, "drop", Blank("RATE"), "pktps"))
+        yield row_fault("ACL", row.name or ref, fact, nbctl("meter-add", row.meter, "drop", Blank("RATE"), "pktps"))
     if row is not None and row.network_function_group is not None and row.action not in REDIRECTING:
         ignored = "group" if row.action in REFUSING else "ACL"
         fact = f"ACL action {row.action} does not support network-function-group; the {ignored} is ignored"
-        yield Problem("ACL", row.name or ref, fact, nbctl("clear", "ACL", ref, "network_function_group"))
+        yield row_fault("ACL", row.name or ref, fact, nbctl("clear", "ACL", ref, "network_function_group"))
 
 
-def group(db: Engine, ref: str) -> Iterator[Problem]:
+def group(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a network function group without a healthy member."""
     row = db.get(NetworkFunctionGroup, ref)
     if row is not None and not row.network_function:
-        yield Problem(
+        yield row_fault(
             "Network_Function_Group",
             row.name,
             "has no network_function",
@@ -166,10 +170,10 @@ def group(db: Engine, ref: str) -> Iterator[Problem]:
         )
     elif row is not None and active(db, ref) is None:
         fact = f"no healthy network_function is in it; fallback to {fallback(row)}"
-        yield Problem("Network_Function_Group", row.name, fact, nbctl("nfg-add-nf", row.name, Blank("FUNCTION")))
+        yield row_fault("Network_Function_Group", row.name, fact, nbctl("nfg-add-nf", row.name, Blank("FUNCTION")))
 
 
-def function(db: Engine, ref: str) -> Iterator[Problem]:
+def function(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a health check that cannot run, because the probe addresses are not configured or a port is
     on no switch.
     """
@@ -184,20 +188,20 @@ def function(db: Engine, ref: str) -> Iterator[Problem]:
             "set",
             "NB_Global",
             ".",
-            "options:svc_monitor_ip=" + Blank("IP"),
-            "options:svc_monitor_ip_dst=" + Blank("IP"),
+            "options:svc_monitor_ip=" + Blank("SOURCE_IP"),
+            "options:svc_monitor_ip_dst=" + Blank("DESTINATION_IP"),
         )
-        yield Problem("Network_Function", row.name, fact, remedy)
+        yield row_fault("Network_Function", row.name, fact, remedy)
     for port in (row.outport, row.inport):
         if topology.switch_port(db, port) is None:
             name = port_name(db, port)
             remedy = nbctl("add", SWITCH, Blank("SWITCH"), "ports", port)
-            yield Problem(
+            yield row_fault(
                 "Network_Function", row.name, f"its health is not checked: port {name} is on no switch", remedy
             )
 
 
-def reachable_functions(db: Engine, ref: str) -> Iterator[Problem]:
+def reachable_functions(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a switch that lacks the ports of its active network function, or that has no connection tracking, which
     redirecting replies needs.
     """
@@ -213,18 +217,22 @@ def reachable_functions(db: Engine, ref: str) -> Iterator[Problem]:
                 f"ports not found on switch {name}; give it children of {port_name(db, row.inport)} and "
                 f"{port_name(db, row.outport)}"
             )
-            remedy = nbctl("lsp-add", name, Blank("PORT"), port_name(db, row.inport), Blank("TAG"))
-            yield Problem("Network_Function", row.name, fact, remedy)
+            remedy = nbctl(
+                *("lsp-add", name, Blank("INPORT"), port_name(db, row.inport), Blank("IN_TAG")),
+                "--",
+                *("lsp-add", name, Blank("OUTPORT"), port_name(db, row.outport), Blank("OUT_TAG")),
+            )
+            yield row_fault("Network_Function", row.name, fact, remedy)
         if used_by is not None and not policy_of(db, ref).is_stateful:
             fact = (
                 f"switch {name} tracks no connections; ACLs with network functions are ignored there until one "
                 "is allow-related"
             )
             remedy = nbctl("acl-add", name, "from-lport", "1", "ip", "allow-related")
-            yield Problem("Network_Function_Group", used_by.name, fact, remedy)
+            yield row_fault("Network_Function_Group", used_by.name, fact, remedy)
 
 
-PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
+PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Fault]]], ...] = (
     (LogicalSwitch, switch), (LoadBalancer, load_balancer), (LoadBalancer, port_mappings),
     (LoadBalancer, sctp_health_checks), (QoS, qos), (ACL, acl), (NetworkFunctionGroup, group),
     (NetworkFunction, function), (topology.SIDES, routed_vlan),

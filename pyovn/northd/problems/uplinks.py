@@ -8,13 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fault import Fault, Row, row_fault
 from pyovn.catalogue.fix import Blank, Guess, nbctl
 from pyovn.catalogue.hosts import runs_controller
 from pyovn.catalogue.uplinks import bfd_without_host, missing_localnet
 from pyovn.northd import topology
-from pyovn.northd.flow import Problem
-from pyovn.northd.problems.hosts import ROUTER_PORT, all_hosts, problem_of
+from pyovn.northd.problems.hosts import ROUTER_PORT, all_hosts, by_chassis_name
 from pyovn.northd.problems.switch_ports import BY_ADDRESS
 from pyovn.northd.router.route import is_link_local
 from pyovn.northd.router.static_routes import configured_route
@@ -30,7 +29,7 @@ def _is_gateway(db: Engine, port: topology.RouterPort) -> bool:
     return bool(port.redirect or topology.gateway_chassis(db, port.router))
 
 
-def empty_group(db: Engine, ref: str) -> Iterator[Problem]:
+def empty_group(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a gateway port whose HA chassis group has no members."""
     row = db.get(LogicalRouterPort, ref)
     group = db.get(HAChassisGroup, row.ha_chassis_group) if row and row.ha_chassis_group else None
@@ -42,7 +41,7 @@ def empty_group(db: Engine, ref: str) -> Iterator[Problem]:
             Guess(hosts[0], "HOST", "no other host has a bridge mapping") if len(hosts) == 1 else Blank("HOST"),
             "1",
         )
-        yield Problem(
+        yield row_fault(
             ROUTER_PORT,
             row.name,
             f"no host is its gateway, because its HA chassis group {group.name} has no members",
@@ -71,24 +70,24 @@ def _uplink(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 _UPLINKS = index((some(LogicalRouterStaticRoute, lambda row: row.ip_prefix.endswith("/0")), _uplink))
 
 
-def dead_end(db: Engine, ref: str) -> Iterator[Problem]:
+def dead_end(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports an uplink without a localnet port, or another port that may lead to the next hop."""
     switch = topology.switch(db, ref)
     if switch and SwitchConfig.interconn_ts not in switch.other_config:
         if not any(topology.ports_of_type(db, ref, kind) for kind in _WAYS_OUT):
-            yield problem_of(db, missing_localnet(Row("Logical_Switch", switch.name, "ports", ref), ref))
+            yield by_chassis_name(db, missing_localnet(Row("Logical_Switch", switch.name, "ports", ref), ref))
 
 
-def session(db: Engine, ref: str) -> Iterator[Problem]:
+def session(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a BFD session that no host runs."""
     row = db.get(BFD, ref)
     named = topology.router_port_named(db, row.logical_port) if row else None
     port = topology.router_port(db, named) if named else None
     if row and port and not _is_gateway(db, port):
-        yield problem_of(db, bfd_without_host(port.name, row.dst_ip))._replace(uuid=port.uuid)
+        yield bfd_without_host(port.name, row.dst_ip).with_row(uuid=port.uuid)
 
 
-PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
+PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Fault]]], ...] = (
     (some(LogicalRouterPort, lambda row: row.ha_chassis_group is not None), empty_group),
     (_UPLINKS, dead_end),
     (BFD, session),

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pyovn.cli.client import CommandError, ServerError, Unreachable
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import COMMON, TLS, Options, parse_options
-from pyovn.cli.undo import DESCRIPTION, OPTIONS, carry_out
+from pyovn.cli.undo import DESCRIPTION, OPTIONS, carry_out, database_file
 from pyovn.command_io.ctl import connect
 from pyovn.command_io.database_copy import CopyError, read_records
 from pyovn.core.paths import default_nb_db, ovn_paths
@@ -37,7 +37,7 @@ def main(words: Sequence[str]) -> int:
 
 
 def _carry_out(options: Options) -> list[str]:
-    file = options.last("file", f"{ovn_paths(os.environ).dbdir}/ovnnb_db.db")
+    file = database_file(options, f"{ovn_paths(os.environ).dbdir}/ovnnb_db.db")
     if not os.path.exists(file):
         raise CommandError(
             f"{file} is missing: run this on a central node, and name the northbound database's file by --file"

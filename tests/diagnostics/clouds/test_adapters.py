@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.catalogue.fault import row_fault
 from pyovn.core.value import replace
 from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.model.endpoints.problems import with_readable_names
 from pyovn.diagnostics.model.network.liveness import CHECK_COMMAND
-from pyovn.northd.flow import Problem
 from pyovn.programs.subcommands import graph
 from pyovn.schemas import nb
 from tests.diagnostics.clouds import recorded_zone
@@ -137,10 +137,12 @@ def test_json_has_the_command_of_the_cloud_in_owner_too():
 @pytest.mark.parametrize(("zone", "name"), [(NEUTRON, "db1"), (KUBERNETES, "shop/web-n1"), (LXD, "backup")])
 def test_problems_name_instances_but_keep_the_ids_in_settings(zone, name):
     problems = [
-        Problem("Logical_Switch_Port", row.name, f"iface-id={row.name}") for row in zone.rows(nb.LogicalSwitchPort)
+        row_fault("Logical_Switch_Port", row.name, f"iface-id={row.name}") for row in zone.rows(nb.LogicalSwitchPort)
     ]
     shown = with_readable_names(problems, fetch_in(scratch(nb, rows_in(nb, zone.file("nb")))))
-    assert name in [each.row for each in shown] and [each.fact for each in shown] == [each.fact for each in problems]
+    assert name in [each.row.name for each in shown] and [each.sentence for each in shown] == [
+        each.sentence for each in problems
+    ]
 
 
 def edit_northbound(monkeypatch, table, edit):

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.catalogue.fault import row_fault
 from pyovn.cli import nbctl
 from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.ctl.records import get_record
@@ -27,7 +28,6 @@ from pyovn.diagnostics.model.endpoints.problems import with_readable_names
 from pyovn.diagnostics.model.network.view import MACHINES, ReadNetwork
 from pyovn.diagnostics.model.zones.rows import insertions
 from pyovn.diagnostics.tools.picture.network import picture
-from pyovn.northd.flow import Problem
 from pyovn.programs.subcommands import inspection
 from pyovn.schemas import nb, sb
 from tests.diagnostics.clouds.recorded_zone import Zone, rows_in
@@ -125,9 +125,9 @@ def test_names_in_the_graph_mean_their_rows(cloud):
 
 def test_names_in_problems_mean_their_rows(cloud):
     rows = [row for table in COLUMNS for row in cloud.northbound.rows(table).values()]
-    problems = [Problem(type(row).__table__, row.name, "", uuid=row.uuid) for row in rows]
+    problems = [row_fault(type(row).__table__, row.name, "", uuid=row.uuid) for row in rows]
     for row, problem in zip(rows, with_readable_names(problems, fetch_in(cloud.northbound)), strict=True):
-        assert cloud.in_preview(type(row), problem.row) == row.uuid
+        assert cloud.in_preview(type(row), problem.row.name) == row.uuid
 
 
 def keys_for(cloud, name):

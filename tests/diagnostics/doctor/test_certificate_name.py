@@ -38,7 +38,7 @@ def problems(state, remote="ssl:192.0.2.9:6642"):
     )
     node.system.command_line = lambda daemon: ["ovn-controller", "--certificate=/host.pem", "--log-file=/host.log"]
     node.system.sleep = lambda seconds: None
-    return [finding.problem for finding in controller(node)]
+    return [finding.sentence for finding in controller(node)]
 
 
 @pytest.mark.parametrize("state", [{LOG: REFUSAL}, WITH_ROLE | BEHIND, WITH_ROLE | UNREGISTERED])

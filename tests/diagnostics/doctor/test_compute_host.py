@@ -5,6 +5,7 @@ from io import StringIO
 
 import pytest
 
+from pyovn.catalogue.fix import line_of
 from pyovn.cli import doctor
 from pyovn.diagnostics.tools.doctor import next_hop_probes, physical, ports
 from pyovn.diagnostics.tools.doctor.report import result_of
@@ -35,8 +36,8 @@ def test_host_needs_only_one_segment_of_a_switch(mappings):
 def test_host_without_a_segment_gets_all_of_them_as_alternatives():
     (finding,) = physical.mappings(on_segments("other:br-x"))
     unused = "it maps other, for which no switch has a localnet port"
-    assert finding.problem == f"this host maps no bridge to any of the physical networks seg1, seg2; {unused}"
-    assert "ovn-bridge-mappings=other:br-x,NETWORK:BRIDGE  # " in finding.fix
+    assert finding.sentence == f"this host maps no bridge to any of the physical networks seg1, seg2; {unused}"
+    assert "ovn-bridge-mappings=other:br-x,NETWORK:BRIDGE  # " in line_of(finding.fix)
 
 
 def test_probe_blames_the_segment_that_the_host_maps():
@@ -76,6 +77,7 @@ def test_missing_device_of_an_instance_is_only_a_note(monkeypatch, ids, devices,
         "peer",
         "guesses",
         "blanks",
+        "run_on",
     ]
 
 

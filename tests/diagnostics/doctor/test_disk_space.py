@@ -17,5 +17,5 @@ def test_full_disk_of_a_database_is_a_fault_and_has_a_metric(blocks, fault_count
     system.files.append(FILE)
     system.replies[f"stat -f -c %a %S {FILE}"] = f"{blocks} 4096\n"
     (result,) = (each for each in examine(Node(system, {}, {}), probe=False) if each.check == "disk space")
-    assert [FILE in finding.problem for finding in result.findings] == [True] * fault_count and not result.not_checked
+    assert [FILE in finding.sentence for finding in result.findings] == [True] * fault_count and not result.not_checked
     assert values(system)[f'ovn_database_free_bytes{{file="{FILE}"}}'] == blocks * 4096

@@ -11,9 +11,10 @@ from unittest.mock import Mock
 
 import pytest
 
+from pyovn.catalogue.fix import line_of
 from pyovn.command_io.local_system import LocalSystem
 from pyovn.diagnostics.tools.doctor import daemons, mtus, ports
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Note
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.lab import load
 from tests.diagnostics.doctor.test_kubernetes_node import node_with
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
@@ -58,7 +59,7 @@ def test_unbound_subport_that_requests_another_host_than_its_parent_is_reported(
         bound_ports=[{"logical_port": "vm", "additional_chassis": []}],
     )
     fix = "ovn-nbctl set Logical_Switch_Port sub options:requested-chassis=host1"
-    assert [finding.fix for finding in ports.bindings(node)] == [fix] * is_fault
+    assert [line_of(finding.fix) for finding in ports.bindings(node)] == [fix] * is_fault
 
 
 def test_full_zone_of_a_router_is_fixed_in_the_northbound_database(lab):
@@ -85,7 +86,7 @@ def interface(name, mtu, kind="", *, tag=(), bond="", **columns):
 
 def advice(node):
     """The commands for the MTU faults of a node. Those of notes begin with `note: `."""
-    return ["note: " * isinstance(each, Note) + each.fix.partition("  #")[0] for each in mtus.mtus(node)]
+    return ["note: " * each.is_warning + line_of(each.fix).partition("  #")[0] for each in mtus.mtus(node)]
 
 
 def on_vlans(uplinks, offers):
@@ -213,14 +214,14 @@ def disconnected(database, *arguments, remote="ssl:192.0.2.9:6642", **cached):
     ],
 )
 def test_fix_for_a_refused_connection_depends_on_the_error(error, start):
-    assert disconnected(Mock(side_effect=CannotCheck(error)), "--certificate=/host.pem").fix.startswith(start)
+    assert line_of(disconnected(Mock(side_effect=CannotCheck(error)), "--certificate=/host.pem").fix).startswith(start)
 
 
 def test_remote_of_ovn_controller_is_tried_although_the_local_server_answers():
     finding = disconnected(
         Mock(side_effect=CannotCheck("tlsv1 alert unknown ca")), "--certificate=/host.pem", all_chassis=[]
     )
-    assert finding.problem.endswith(", because the server refuses the certificate /host.pem")
+    assert finding.sentence.endswith(", because the server refuses the certificate /host.pem")
 
 
 @pytest.fixture(scope="module")
@@ -263,7 +264,7 @@ def test_unusable_tls_files_are_named_once(caplog, key, authority, cause, fix):
     finding = disconnected(
         LocalSystem(30).database, f"-p{key}", "-chost.pem", f"-C{authority}", remote="ssl:127.0.0.1:0,ssl:127.0.0.2:0"
     )
-    assert finding.problem.endswith(f", because {cause}") and finding.fix.startswith(fix), finding
+    assert finding.sentence.endswith(f", because {cause}") and line_of(finding.fix).startswith(fix), finding
     assert "_ssl.c" not in finding.evidence and not caplog.records
 
 
@@ -279,8 +280,8 @@ def test_ca_file_that_does_not_cover_the_server_is_named():
         threads.submit(server.accept)
         remote = f"ssl:127.0.0.1:{server.getsockname()[1]}"
         finding = disconnected(LocalSystem(30).database, "-phost.key", "-chost.pem", "-Cother.pem", remote=remote)
-    assert finding.problem.endswith(", because the CA file other.pem does not cover the server's certificate"), finding
+    assert finding.sentence.endswith(", because the CA file other.pem does not cover the server's certificate"), finding
     assert (
-        finding.fix.startswith("cat SERVER_CA_CERTIFICATE >> other.pem &&")
+        line_of(finding.fix).startswith("cat SERVER_CA_CERTIFICATE >> other.pem &&")
         and "certificate verify failed" in finding.evidence
     )

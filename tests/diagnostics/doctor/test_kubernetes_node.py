@@ -52,7 +52,7 @@ def node_with(state, **cached):
 
 
 def problems(check, node):
-    return [finding.problem for finding in check(node)]
+    return [finding.sentence for finding in check(node)]
 
 
 def test_remote_port_without_its_chassis_is_reported_and_needs_no_listener():

@@ -7,6 +7,7 @@ import json
 
 import pytest
 
+from pyovn.catalogue.fix import line_of
 from pyovn.diagnostics.tools.doctor.listeners import relay_listeners, southbound_listeners
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.report import examine
@@ -214,7 +215,7 @@ def test_southbound_database_that_hosts_cannot_reach_is_reported(name):
     (result,) = (
         each for each in examine(Node(Central(state), {}, {}), probe=False) if each.check == "southbound listeners"
     )
-    assert ([problem in finding.problem for finding in result.findings], result.not_checked) == (
+    assert ([problem in finding.sentence for finding in result.findings], result.not_checked) == (
         [True] * bool(problem),
         "",
     )
@@ -223,7 +224,7 @@ def test_southbound_database_that_hosts_cannot_reach_is_reported(name):
 @pytest.mark.parametrize(("addresses", "target"), [({}, "ptcp:PORT"), (ONLY_IPV6, "'ptcp:PORT:[::]'")])
 def test_suggested_listener_accepts_the_ip_versions_of_the_machine(addresses, target):
     (finding,) = southbound_listeners(Node(Central(REMOTE | addresses), {}, {}))
-    assert finding.fix.startswith(f"ovn-sbctl set-connection {target}  #")
+    assert line_of(finding.fix).startswith(f"ovn-sbctl set-connection {target}  #")
 
 
 @pytest.mark.parametrize(
@@ -243,7 +244,7 @@ def test_suggested_listener_accepts_the_ip_versions_of_the_machine(addresses, ta
 )
 def test_fix_for_a_closed_listener_depends_on_the_cause(state, fix):
     (finding,) = southbound_listeners(Node(Central(REMOTE | listening() | state), {}, {}))
-    assert finding.fix.partition("  #")[0] == fix
+    assert line_of(finding.fix).partition("  #")[0] == fix
 
 
 @pytest.mark.parametrize("hosts", [{}, BEHIND])
@@ -281,4 +282,4 @@ def test_relay_on_the_same_machine_may_listen_instead_of_the_server():
 )
 def test_relay_is_reported_if_it_can_open_none_of_its_listeners(state, fixes):
     node = relay(listener("ptcp:6642:192.0.2.9", bound_port="6642") | listening() | state, {})
-    assert [finding.fix.partition("  #")[0] for finding in relay_listeners(node)] == fixes
+    assert [line_of(finding.fix).partition("  #")[0] for finding in relay_listeners(node)] == fixes

@@ -32,7 +32,7 @@ def result_of(check, system, daemon, reply):
 
     system.ask, system.exists = answer, lambda path: path.endswith(f"/{daemon}.pid") or exists(path)
     found = next((each for each in examine(Node(system, {}, {}), probe=False) if each.check == check), None)
-    return found and ([finding.problem for finding in found.findings], found.not_checked)
+    return found and ([finding.sentence for finding in found.findings], found.not_checked)
 
 
 @pytest.mark.parametrize(

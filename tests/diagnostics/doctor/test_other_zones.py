@@ -2,6 +2,7 @@
 
 import pytest
 
+from pyovn.catalogue.fix import line_of
 from pyovn.diagnostics.tools.doctor import tunnels
 from tests.diagnostics.doctor.test_kubernetes_node import DEVICE, node_with, problems
 from tests.diagnostics.doctor.test_transit_switches import binding
@@ -106,4 +107,4 @@ def test_host_that_has_its_tunnel_or_is_kept_apart_on_purpose_passes(name, state
 
 def test_fix_for_another_tunnel_type_adds_geneve_because_vxlan_has_too_few_keys():
     (finding,) = tunnels.endpoint(host(NEEDS_TUNNEL["gateway port"], flag="true", types=["vxlan"]))
-    assert finding.fix == """ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-type=geneve,vxlan  # on far"""
+    assert line_of(finding.fix) == """ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-type=geneve,vxlan  # on far"""

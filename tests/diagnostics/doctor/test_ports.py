@@ -131,7 +131,7 @@ def test_mac_address_is_a_fault_only_if_the_switch_cannot_deliver_to_it(name):
     devices = {"dev": device | ({"link_netnsid": 0} if "end" in case else {})}
     node = node_with({"Port_Binding": [binding]}, bridges={"br-int": [interface]}, settings={}, devices=devices)
     node.system.other_end = lambda device: case["end"]
-    assert [each.problem for each in ports.devices(node)] == [
+    assert [each.sentence for each in ports.devices(node)] == [
         f"vm has the MAC address {RIGHT}, but its VM has {WRONG}"
     ] * is_fault
 
@@ -206,7 +206,7 @@ def ping_results(lab, large, small, **replies):
     }
     system.replies |= replies
     result = result_of("path MTUs", path_mtus, Node(system, {}, {}))
-    return [finding.problem for finding in result.findings], result.not_checked
+    return [finding.sentence for finding in result.findings], result.not_checked
 
 
 @pytest.mark.parametrize(

@@ -10,13 +10,15 @@ from types import SimpleNamespace
 
 import pytest
 
+from pyovn.catalogue.fix import line_of
 from pyovn.cli import doctor
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.diagnostics.tools.doctor import redundancy
 from pyovn.diagnostics.tools.doctor.daemons import SETTLING_S, central_daemons, local_northd
+from pyovn.diagnostics.tools.doctor.findings import from_probe
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.probes import path_mtus, tunnel_traffic
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Device, NoAnswer, finding_from
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Device, NoAnswer
 from pyovn.diagnostics.tools.doctor.tls_files import certificates
 from pyovn.diagnostics.tools.doctor.tunnel_faults import silent
 from pyovn.ovsdb.client.cluster_status import parse_cluster_status
@@ -306,7 +308,7 @@ def test_northd_that_stays_disconnected_is_a_fault(system, later, count):
     system.replies |= {"status": "Status: standby\n", "nb-connection-status": "connected\n"}
     system.replies["sb-connection-status"] = ["not connected\n", later]
     system.files = ["/var/run/ovn/ovnnb_db.sock"]
-    found = [finding.problem for finding in central_daemons(Node(system, {}, {"sb": "tcp:192.168.0.1:6642"}))]
+    found = [finding.sentence for finding in central_daemons(Node(system, {}, {"sb": "tcp:192.168.0.1:6642"}))]
     assert found == ["ovn-northd is not connected to the southbound database"] * count
 
 
@@ -325,7 +327,7 @@ def test_fix_is_restart_for_a_hung_northd_and_start_for_a_dead_one(system):
         (CannotCheck("no pidfile"), "ovn-ctl start_northd"),
     ):
         system.replies["status"] = error
-        assert local_northd(Node(system, {}, {})).fix == fix
+        assert line_of(local_northd(Node(system, {}, {})).fix) == fix
 
 
 def test_doctor_waits_only_once_when_several_daemons_lag_behind_nb_cfg():
@@ -385,7 +387,7 @@ def test_doctor_blames_the_disk_for_rows_that_a_database_cannot_write(system):
 def test_doctor_advises_restarting_a_cluster_member_that_has_failed():
     status = parse_cluster_status("Address: tcp:192.0.2.1:6643\nStatus: failed\n")
     (finding,) = redundancy.clusters(SimpleNamespace(settled_clusters={"OVN_Southbound": status}))
-    assert finding.fix.startswith("ovn-ctl restart_sb_ovsdb") and "other members" not in finding.fix
+    assert line_of(finding.fix).startswith("ovn-ctl restart_sb_ovsdb") and "other members" not in line_of(finding.fix)
 
 
 def test_host_that_kept_its_nb_cfg_from_before_a_restore_is_reported_as_lagging():
@@ -455,7 +457,7 @@ def test_renewal_commands_are_suggested_only_for_certificates_from_invitations(s
     for path, date in ((own, end), (authority, "Mar  1 2027")):
         system.replies[f"end of {path}"] = f"{date[:6]} 00:00:00 {date[7:]} GMT"
     (finding,) = certificates(Node(system, {}, {"sb": "tcp:192.168.0.1:6642"}))
-    assert finding.fix.partition("  #")[0] == fix
+    assert line_of(finding.fix).partition("  #")[0] == fix
 
 
 @pytest.mark.parametrize(
@@ -491,7 +493,7 @@ def test_certificate_of_northd_is_checked(system):
     system.command_line = lambda name: ["--private-key=/key.pem", "--certificate=/northd.pem"] * (name == "ovn-northd")
     system.replies["end of /northd.pem"] = "Jan 11 00:00:00 2027 GMT"
     (finding,) = certificates(Node(system, {}, {}))
-    assert finding.problem.startswith("the certificate /northd.pem expires in")
+    assert finding.sentence.startswith("the certificate /northd.pem expires in")
 
 
 def test_flow_based_tunnels_are_reported_as_not_probed(system):
@@ -560,8 +562,8 @@ def test_next_hops_of_both_families_are_probed():
 
 def test_silent_tunnel_with_ipsec_points_to_ipsec_instead_of_the_tunnel_port():
     tunnel = vswitch.Interface(type="geneve", options={"remote_ip": "192.0.2.2", "remote_name": "host2"})
-    finding = finding_from(silent(None, tunnel, "no reply"))
-    assert "IPsec" in finding.problem and "tunnels/show" in finding.fix and "6081" not in finding.fix
+    finding = from_probe(silent(None, tunnel, "no reply"))
+    assert "IPsec" in finding.sentence and "tunnels/show" in line_of(finding.fix) and "6081" not in line_of(finding.fix)
 
 
 def test_central_node_is_checked_although_the_environment_lists_all_cluster_members():

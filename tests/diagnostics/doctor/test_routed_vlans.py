@@ -308,7 +308,7 @@ def test_mtu_of_a_vm_on_a_vlan_must_fit_the_tunnel_only_if_its_packets_take_one(
     for finding in (*result.findings, *result.notes):
         assert (
             "a has the MTU 1500, the tunnel adds 58 bytes" in finding.evidence
-            and words in f"{finding.problem} {finding.evidence}"
+            and words in f"{finding.sentence} {finding.evidence}"
         )
 
 

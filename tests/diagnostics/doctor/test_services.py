@@ -9,11 +9,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from pyovn.catalogue.fix import blanks_of, command
+from pyovn.catalogue.fix import blanks_of, chained, command, line_of
 from pyovn.command_io.local_system import LocalSystem
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_fault,
+)
 from pyovn.diagnostics.tools.doctor.report import result_of
 from pyovn.diagnostics.tools.doctor.services import restart, restart_switch, start_switch, with_its_options
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.lab import load
 
 KOLLA = "/etc/kolla/ovn-northd"
@@ -37,7 +40,11 @@ class HostWithoutDatabase:
         (MICROOVN, restart_switch(HOST), "snap restart microovn.switch"),
         (MICROOVN, command("ovs-ctl", "start-ovs-ipsec"), "ovs-ctl start-ovs-ipsec"),
         (MICROOVN, with_its_options("restart_nb_ovsdb"), "snap restart microovn.ovn-ovsdb-server-nb"),
-        (MICROOVN, "cp NEW old && " + restart("controller"), "cp NEW old && snap restart microovn.chassis"),
+        (
+            MICROOVN,
+            chained(command("cp", "NEW", "old"), restart("controller")),
+            "cp NEW old && snap restart microovn.chassis",
+        ),
         (
             MICROOVN,
             with_its_options("restart_northd", "--ovn-northd-nb-db=REMOTES", advice="list all members"),
@@ -53,7 +60,9 @@ class HostWithoutDatabase:
 )
 def test_fix_names_the_service_of_the_installation(file, fix, shown):
     node = SimpleNamespace(system=SimpleNamespace(exists=lambda path: path == file))
-    assert [each.fix for each in result_of("a check", lambda _: iter([Finding("", "", fix)]), node).findings] == [shown]
+    assert [
+        line_of(each.fix) for each in result_of("a check", lambda _: iter([host_fault("", "", fix)]), node).findings
+    ] == [shown]
 
 
 def test_fix_for_a_stopped_switch_keeps_the_system_id():

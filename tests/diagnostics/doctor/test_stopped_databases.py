@@ -6,6 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from pyovn.catalogue.fix import line_of
 from pyovn.diagnostics.tools.doctor.daemons import central_daemons, local_northd
 from pyovn.diagnostics.tools.doctor.node import Node, local_node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
@@ -42,7 +43,7 @@ class Stopped(Central):
 )
 def test_stopped_northbound_server_is_reported(files, remote):
     node = Node(Stopped(files, remote), ENV, {})
-    assert node.is_central and next(central_daemons(node)).fix == "ovn-ctl restart_nb_ovsdb"
+    assert node.is_central and line_of(next(central_daemons(node)).fix) == "ovn-ctl restart_nb_ovsdb"
     assert ({"daemon": "ovnnb_db"}, 0) in next(daemons(node)).samples
 
 

@@ -6,12 +6,12 @@ from xml.etree import ElementTree
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pyovn.catalogue.fault import row_fault
 from pyovn.diagnostics.tools.map.canvas import ROOM
 from pyovn.diagnostics.tools.map.lettering import elided, width_of
 from pyovn.diagnostics.tools.map.path import Leg, draw_path
 from pyovn.diagnostics.tools.map.topology import draw_topology
 from pyovn.diagnostics.tools.picture.picture import Element, Link, Picture, Rule, RuleSet, ShownPort
-from pyovn.northd.flow import Problem
 
 
 def box(number, kind="switch"):
@@ -58,7 +58,7 @@ def test_long_name_keeps_its_start_and_its_end():
 
 def test_names_stay_text():
     name = "<b>\x1b&\"'\0"
-    problems = (Problem(name, name, name),)
+    problems = (row_fault(name, name, name),)
     port = ShownPort(name, name, name, (name,), name, "up", problems, floating=(name,))
     rules = (RuleSet(name, "ACL", name, (Rule(name, name, name),)),)
     switch = Element(name, "switch", name, (name,), (port,), problems, rules)

@@ -7,6 +7,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from pyovn.catalogue.fault import row_fault
 from pyovn.cli.why.text import answer_sections
 from pyovn.diagnostics.engine.explain.answer import answer
 from pyovn.diagnostics.engine.explain.result import Answer
@@ -17,12 +18,11 @@ from pyovn.diagnostics.tools.map.parts import Parts
 from pyovn.diagnostics.tools.map.search import Index
 from pyovn.diagnostics.tools.map.view import View
 from pyovn.diagnostics.tools.picture.picture import Element, Link, Picture, Rule, RuleSet, ShownPort
-from pyovn.northd.flow import Problem
 from pyovn.schemas import nb
 from tests.diagnostics.picture.networks import ROUTED, Databases
 
 NODES = 70
-WRONG = Problem("Logical_Switch_Port", "pod-9-3", "it is wrong")
+WRONG = row_fault("Logical_Switch_Port", "pod-9-3", "it is wrong")
 
 
 @pytest.fixture(scope="module")

@@ -8,13 +8,13 @@ from xml.etree import ElementTree
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pyovn.catalogue.fault import row_fault
 from pyovn.diagnostics.tools.picture.layout import draw
 from pyovn.diagnostics.tools.picture.network import part, picture
 from pyovn.diagnostics.tools.picture.picture import Element, Link, Picture, ShownPort, lines
 from pyovn.diagnostics.tools.picture.style import PICTURE
 from pyovn.diagnostics.tools.picture.svg import svg
 from pyovn.diagnostics.tools.picture.text import text
-from pyovn.northd.flow import Problem
 from pyovn.schemas.nb import LogicalSwitch
 from tests.diagnostics.picture.networks import ROUTED, Databases
 
@@ -41,7 +41,7 @@ def test_network_is_drawn_as_text():
     whole = picture(
         databases.nb,
         databases.sb,
-        [Problem("Logical_Switch", "web", "other_config:mcast_snop has no effect", uuid=web.uuid)],
+        [row_fault("Logical_Switch", "web", "other_config:mcast_snop has no effect", uuid=web.uuid)],
     )
     assert text(whole) == SHOWN
     assert (
@@ -67,7 +67,7 @@ ovn-nbctl pg-add g vm3 -- acl-add g to-lport 7 'outport == @g' drop -- acl-add w
 
 def test_names_are_escaped_in_text_and_svg():
     evil = "a\x1b[31m<script>alert(1)</script>\u202e&\"'\0"
-    problems = (Problem(evil, evil, evil),)
+    problems = (row_fault(evil, evil, evil),)
     place = Element(
         "x" + evil, "switch", evil, (evil,), (ShownPort(evil, evil, evil, (evil,), evil, "up", problems),), problems
     )
@@ -92,7 +92,7 @@ def test_names_are_escaped_in_text_and_svg():
 
 
 def test_long_port_lists_are_summarized_as_counts():
-    problems = (Problem("Logical_Switch_Port", "p7", "wrong"),)
+    problems = (row_fault("Logical_Switch_Port", "p7", "wrong"),)
     ports = [
         ShownPort(f"p{i}", f"p{i}", "web", (), f"hv{i % 20}", "up", problems if i == 7 else ()) for i in range(2000)
     ]

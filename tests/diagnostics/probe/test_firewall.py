@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from pyovn.catalogue.fix import line_of
 from pyovn.diagnostics.tools.doctor.firewall import Datagram, in_iptables, in_nftables
 from tests.integration import needs
 
@@ -69,7 +70,7 @@ def test_nftables_chain_is_blamed_only_if_it_drops_and_the_fix_opens_it(own_name
     assert (block is not None, passes()) == (is_blocked, not is_blocked)
     if block:
         assert "of the nftables table inet guard" in block.title
-        subprocess.run(block.fix, shell=True, check=True)
+        subprocess.run(line_of(block.fix), shell=True, check=True)
         assert passes()
 
 
@@ -94,4 +95,6 @@ def test_iptables_chain_is_blamed_only_if_it_certainly_drops(policy, rules, is_b
     ]
     block = in_iptables("\n".join(lines), "iptables", INCOMING)
     assert bool(block) == is_blocked
-    assert not block or block.fix.startswith("iptables -t filter -I INPUT -s 127.0.0.2 -p udp --dport 6081 -j ACCEPT")
+    assert not block or line_of(block.fix).startswith(
+        "iptables -t filter -I INPUT -s 127.0.0.2 -p udp --dport 6081 -j ACCEPT"
+    )

@@ -11,6 +11,7 @@ from random import Random
 
 import pytest
 
+from pyovn.catalogue.fix import line_of
 from pyovn.diagnostics.engine.explain.answer import explain
 from pyovn.diagnostics.engine.explain.question import PacketKind, Question
 from pyovn.diagnostics.engine.explain.survey import Reachability, SurveyTerms, survey
@@ -76,11 +77,11 @@ def apply_fixes(wires: Wires, start: End, goal: End, kind: PacketKind) -> None:
         network = read(lab)
         found = explain(Question(network, *(end._replace(port=network.port(end.key)) for end in (start, goal)), kind))
         # Stop at remedies with placeholders, and at new routers, which would also need a route in the VMs.
-        if not found.remedy or re.search("NEXTHOP|IP:PORT|MAC|lrp-add| networks ", found.remedy[0]):
+        if not found.remedy or re.search("NEXTHOP|IP:PORT|MAC|lrp-add| networks ", line_of(found.remedy[0])):
             break
         assert found.remedy[0] not in typed and len(typed) < MAX_REMEDIES, (found.sentence, typed)
         typed += found.remedy
-        lab.must(NODES[0], f"{found.remedy[0]} && ovn-nbctl --wait=hv sync")
+        lab.must(NODES[0], f"{line_of(found.remedy[0])} && ovn-nbctl --wait=hv sync")
     if found.reached and not found.notes:
         packet = Packet(
             *(int(ip_address(end.addresses[0])) for end in (start, goal)), kind.number, kind.source_port, kind.port

@@ -7,13 +7,14 @@ from itertools import permutations
 
 import pytest
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fault import Fate, Fault, Row
+from pyovn.catalogue.fix import nbctl
 from pyovn.diagnostics.engine.explain.result import Answer
 from pyovn.diagnostics.engine.explain.verdict import NO, UNCONFIRMED, UNKNOWN, YES, is_always, judged, verdict_after
 from pyovn.lab import load
 
 PASSES = Answer("a", "b", "icmp", "a reaches b")
-DROP = Evidence("an ACL drops it", Row("ACL", "web", "match"), ("ovn-nbctl acl-del web",))
+DROP = Fault("an ACL drops it", Row("ACL", "web", "match"), (nbctl("acl-del", "web"),))
 DOUBTS = (Fate.AT_RISK, Fate.UNKNOWN, Fate.UNMODELLED)
 
 
@@ -34,22 +35,22 @@ DOUBTS = (Fate.AT_RISK, Fate.UNKNOWN, Fate.UNMODELLED)
     ],
 )
 def test_verdict_after_evidence(fates, verdict):
-    assert verdict_after(Evidence("", fate=Fate[name]) for name in fates.split()) is verdict
+    assert verdict_after(Fault("", fate=Fate[name]) for name in fates.split()) is verdict
 
 
 def test_no_evidence_makes_an_unknown_answer_certain():
     for verdict in (UNCONFIRMED, UNKNOWN):
-        assert not any(verdict_after([Evidence("", fate=fate)], verdict).certain for fate in Fate)
+        assert not any(verdict_after([Fault("", fate=fate)], verdict).certain for fate in Fate)
 
 
 @pytest.mark.parametrize("verdict", [YES, UNCONFIRMED, UNKNOWN, NO])
 def test_order_of_the_doubts_does_not_matter(verdict):
-    for pair in permutations(Evidence("", fate=fate) for fate in DOUBTS):
+    for pair in permutations(Fault("", fate=fate) for fate in DOUBTS):
         assert verdict_after(pair, verdict) is verdict_after(reversed(pair), verdict)
 
 
 def test_deciding_evidence_gives_the_row_and_the_fix_and_a_doubt_takes_them_away():
-    no = judged(PASSES, [DROP, Evidence("the port is disabled")])
+    no = judged(PASSES, [DROP, Fault("the port is disabled")])
     assert (no.verdict, no.sentence, no.row, no.remedy, no.notes) == (
         NO,
         DROP.sentence,
@@ -57,7 +58,7 @@ def test_deciding_evidence_gives_the_row_and_the_fix_and_a_doubt_takes_them_away
         DROP.remedy,
         ("the port is disabled",),
     )
-    unknown = judged(no, [Evidence("a router may forward it", fate=Fate.UNKNOWN, missing="its routes")])
+    unknown = judged(no, [Fault("a router may forward it", fate=Fate.UNKNOWN, missing="its routes")])
     assert (unknown.verdict, unknown.row, unknown.remedy, unknown.missing) == (UNKNOWN, None, (), ("its routes",))
     assert unknown.notes[0] == "according to the logical flows: an ACL drops it"
 

@@ -286,7 +286,7 @@ def test_a_replica_keeps_a_row_that_its_class_cannot_hold():
     }
     store = scratch(nb, copy.replace_all(updates, form="update2"))
     assert [row.outport for row in store.rows(nb.NetworkFunction).values()] == [NO_UUID]
-    assert all(problem.is_idle for problem in Finder(store).find("OVN 26.09.0"))
+    assert all(problem.is_warning for problem in Finder(store).find("OVN 26.09.0"))
 
 
 @pytest.mark.parametrize("tool", TOOLS)

@@ -10,7 +10,7 @@ from pyovn.northd.problems.contents import PROBLEMS
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 from tests.northd.compiled import engine, port, router, router_port, switch, towards
-from tests.northd.remedies import can_be_typed
+from tests.northd.remedies import can_be_typed, remedy_of
 
 MAC = "00:00:00:00:ff:01"
 
@@ -68,13 +68,13 @@ def with_routes(*routes: dict[str, Any]) -> list[Table]:
 )
 def test_each_router_mistake_is_reported_with_a_valid_ovn_nbctl_remedy(rows: list[Table], fact: str) -> None:
     (problem,) = engine(rows).items(PROBLEMS)
-    assert fact in problem.fact
-    assert can_be_typed(problem.remedy)
+    assert fact in problem.sentence
+    assert can_be_typed(remedy_of(problem))
 
 
 def test_port_with_both_a_peer_and_a_switch_port_is_reported() -> None:
     rows = [*router(router_port("a", MAC, peer="b"), router_port("b", MAC, peer="a")), *switch(towards("side", "a"))]
-    facts = [problem.fact for problem in engine(rows).items(PROBLEMS)]
+    facts = [problem.sentence for problem in engine(rows).items(PROBLEMS)]
     assert any(
         "The peer of the switch port 'side' (LRP peer: 'a') has its own peer configuration: 'b'" in fact
         for fact in facts

@@ -12,6 +12,7 @@ from pyovn.northd.router.static_routes import configured_route
 from pyovn.ovsdb.row import Table, replace
 from pyovn.schemas.nb import GatewayChassis, LogicalRouterPolicy, LogicalRouterStaticRoute, LogicalSwitch
 from tests.northd.compiled import engine, port, router, router_port, towards
+from tests.northd.remedies import remedy_of
 
 
 def network(physical: str, gateway: str = "", ports: str = "abc", **held: Any) -> list[Table]:
@@ -41,15 +42,15 @@ def test_route_leaves_towards_a_physical_network_and_is_reported(
     db = engine([*network(physical, gateway, static_routes=("route",)), ROUTE])
     assert configured_route(db, "route").port.name == chosen
     (problem,) = db.items(PROBLEMS)
-    assert problem.fact.endswith(f"output_port is not set; {chosen} is used")
-    assert problem.remedy.partition("output_port=")[2].strip("'\"") == proposed
+    assert problem.sentence.endswith(f"output_port is not set; {chosen} is used")
+    assert remedy_of(problem).partition("output_port=")[2].strip("'\"") == proposed
 
 
 def test_policy_leaves_towards_a_physical_network_and_is_reported() -> None:
     policy = LogicalRouterPolicy("policy", priority=1, match="ip6", action="reroute", nexthops=("fe80::1",))
     db = engine([*network("c", policies=("policy",)), policy])
     assert [hop.port.name for hop in hops(db, policy, "lr")] == ["c"]
-    assert ["c is used" in problem.fact for problem in db.items(PROBLEMS)] == [True]
+    assert ["c is used" in problem.sentence for problem in db.items(PROBLEMS)] == [True]
 
 
 @pytest.mark.parametrize(

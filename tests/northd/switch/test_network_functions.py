@@ -206,5 +206,5 @@ def test_active_function_is_written_back_and_monitored() -> None:
     ],
 )
 def test_invalid_network_function_configuration_is_reported(rows: list[Table], row: str, fact: str) -> None:
-    facts = [problem.fact for problem in engine(rows).items(PROBLEMS) if problem.row == row]
+    facts = [problem.sentence for problem in engine(rows).items(PROBLEMS) if problem.row.name == row]
     assert any(fact in text for text in facts), facts

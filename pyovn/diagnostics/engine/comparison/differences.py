@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fault import Row
 from pyovn.diagnostics.engine.comparison.compiled import Compilation
 from pyovn.diagnostics.engine.comparison.configured import Configuration, is_valid_port
 from pyovn.diagnostics.engine.comparison.rules import EVERYTHING, SECURITY, Rule, address_tests, prefix_of

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
-from pyovn.catalogue.evidence import Evidence, Fate, doubt
+from pyovn.catalogue.fault import Fate, Fault, doubt
 from pyovn.diagnostics.engine.comparison.differences import Difference, differences
 from pyovn.diagnostics.engine.comparison.ways import inner_addresses, topology
 from pyovn.diagnostics.engine.reach.matches import readable_predicate
@@ -24,7 +24,7 @@ from pyovn.diagnostics.model.network.view import OUTWARD, ReadNetwork, datapath_
 from pyovn.schemas import nb, sb
 
 
-def out_of_step(context: WalkContext) -> Iterator[Evidence]:
+def out_of_step(context: WalkContext) -> Iterator[Fault]:
     """The evidence for all packets that have been followed with this context."""
     network = context.network
     if not network.is_compared or not context.visits:
@@ -42,7 +42,7 @@ def out_of_step(context: WalkContext) -> Iterator[Evidence]:
         yield from _met(network, datapath, by_address, everywhere)
 
 
-def out_of_step_ahead(context: WalkContext) -> Iterator[Evidence]:
+def out_of_step_ahead(context: WalkContext) -> Iterator[Fault]:
     """The evidence for the packets that may be lost before a link on their way, because only the northbound database
     has that link.
     """
@@ -79,7 +79,7 @@ def _ways(context: WalkContext, starts: Collection[str]) -> Iterator[tuple[int, 
             yield 1 << element, _ways_to_address(network, member.address, starts)
 
 
-def out_of_step_between(network: ReadNetwork, senders: Collection[End], targets: Collection[End]) -> Iterator[Evidence]:
+def out_of_step_between(network: ReadNetwork, senders: Collection[End], targets: Collection[End]) -> Iterator[Fault]:
     """The evidence for the links that only the northbound database has on the ways to some ports, for any packets."""
     if not network.is_compared:
         return
@@ -94,7 +94,7 @@ def out_of_step_between(network: ReadNetwork, senders: Collection[End], targets:
         for way in ways:
             found += _of_links(network, way)[:1]
     for difference in dict.fromkeys(found):
-        yield Evidence(difference.sentence, difference.row, fate=Fate.UNKNOWN)
+        yield Fault(difference.sentence, difference.row, fate=Fate.UNKNOWN)
 
 
 def _ways_to_switch(network: ReadNetwork, goal: str, starts: Collection[str]) -> dict[str, list[str]]:
@@ -147,7 +147,7 @@ def _datapaths(network: ReadNetwork) -> dict[str, str]:
     return {datapath_of(row).northbound: row.uuid for row in network.southbound.where(sb.DatapathBinding)}
 
 
-def out_of_step_near(network: ReadNetwork, ports: Iterable[LogicalPort | None]) -> Iterator[Evidence]:
+def out_of_step_near(network: ReadNetwork, ports: Iterable[LogicalPort | None]) -> Iterator[Fault]:
     """The evidence for an answer that has followed no packets: any difference at the switches of some ports or at their
     routers, or in the links from there to a physical network.
     """
@@ -158,15 +158,13 @@ def out_of_step_near(network: ReadNetwork, ports: Iterable[LogicalPort | None]) 
     for datapath in map(network.datapath, dict.fromkeys([*switches, *routers])):
         for difference in differences(network, datapath)[:1]:
             network.differing.add(datapath.uuid)
-            yield Evidence(difference.sentence, difference.row, fate=Fate.UNKNOWN)
+            yield Fault(difference.sentence, difference.row, fate=Fate.UNKNOWN)
     for switch in map(network.datapath, switches):
         for difference in _of_links(network, _way_out(network, switch.northbound))[:1]:
-            yield Evidence(difference.sentence, difference.row, fate=Fate.UNKNOWN)
+            yield Fault(difference.sentence, difference.row, fate=Fate.UNKNOWN)
 
 
-def _met(
-    network: ReadNetwork, datapath: Datapath, found: list[Difference], sets: list[PacketSet]
-) -> Iterator[Evidence]:
+def _met(network: ReadNetwork, datapath: Datapath, found: list[Difference], sets: list[PacketSet]) -> Iterator[Fault]:
     """Each difference with the packets that it concerns. A packet gets only the first one of a datapath."""
     doubted: set[Box] = set()
     for difference in found:

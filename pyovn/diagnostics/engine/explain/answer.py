@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 from typing import NamedTuple, TypeVar
 
-from pyovn.catalogue.evidence import Evidence, Fate
+from pyovn.catalogue.fault import Fate, Fault
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.comparison.on_path import out_of_step, out_of_step_ahead, out_of_step_near
 from pyovn.diagnostics.engine.explain.causes.deleted_ports import deleted_port, orphaned_interface
@@ -269,7 +269,7 @@ class Path(NamedTuple):
     """The traces through one backend or route, and the evidence that they end too early."""
 
     question: Question
-    losses: list[Evidence]
+    losses: list[Fault]
 
     @property
     def verdict(self) -> Verdict:
@@ -337,7 +337,7 @@ def _apply_doubts(attempts: list[Question], answer: Answer) -> Answer:
     return judged(answer, _relevant_doubts(other_doubts, answer.verdict))
 
 
-def _find_doubts(attempts: list[Question]) -> Iterator[Evidence]:
+def _find_doubts(attempts: list[Question]) -> Iterator[Fault]:
     for attempt in attempts:
         for journey in attempt.journeys:
             yield from reasons_to_doubt(attempt.network, journey)
@@ -350,7 +350,7 @@ def _find_doubts(attempts: list[Question]) -> Iterator[Evidence]:
         yield from second_interfaces(attempt)
 
 
-def _relevant_doubts(doubts: list[Evidence], verdict: Verdict) -> list[Evidence]:
+def _relevant_doubts(doubts: list[Fault], verdict: Verdict) -> list[Fault]:
     """The doubts that would change a *yes* if the packets arrive, and a *no* if they do not."""
     certain_verdict = YES if verdict.reached else NO
     return [doubt for doubt in doubts if not verdict_after([doubt], certain_verdict).certain]
@@ -436,7 +436,7 @@ def _positive_answer(paths: list[Path]) -> Answer:
 def _negative_answer(path: Path) -> Answer:
     """The answer if the packet or its reply is lost. Each row is named once."""
     question = path.question
-    loss_by_row = dict[object, Evidence]()
+    loss_by_row = dict[object, Fault]()
     for loss in path.losses:
         loss_by_row.setdefault(loss.row or loss.sentence, loss)
     losses = loss_by_row.values()

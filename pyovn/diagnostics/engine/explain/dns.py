@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.answer import decide
@@ -163,7 +163,7 @@ def _with_doubt_about_server(attempt: Question, answer: Answer) -> Answer:
         or is_inside_address(network, attempt.goal)
     ):
         return answer
-    doubt = Evidence(
+    doubt = Fault(
         f"no database shows whether the DNS server {server} exists", fate=Fate.UNKNOWN, missing=f"the machine {server}"
     )
     return replace(judged(answer, [doubt]), advice=(_ASK_THE_SERVER,))
@@ -190,7 +190,7 @@ def _of_name(question: Question, names: Sequence[str]) -> Lookup:
         row = Row("DNS", similar[0], "records", records[similar[0]].row)
     if not to_server.reached:
         return Lookup(question, replace(answer, sentence=f"{lacking}; {answer.sentence}"), names[0])
-    doubt = Evidence(
+    doubt = Fault(
         f"{lacking}; only the DNS server {to_server.destination} knows whether the name exists",
         row,
         fate=Fate.PERHAPS_LOST,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.engine.explain.missing_facts import bypassing_ovn, missing_facts
 from pyovn.diagnostics.engine.reach.exchange import Journey
 from pyovn.diagnostics.engine.twin.features import unmodelled
@@ -13,7 +13,7 @@ from pyovn.diagnostics.engine.undecided.undefined import undefined_outcomes
 from pyovn.diagnostics.model.network.view import ReadNetwork
 
 
-def reasons_to_doubt(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def reasons_to_doubt(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """The outcome is undefined, is decided outside, needs a missing fact, or needs a feature that the engine does not
     model.
     """

@@ -6,12 +6,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.catalogue.hosts import Host
+from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.placement import is_registered
 from pyovn.catalogue.ports import REQUESTED, TABLE, migration_fix
-from pyovn.catalogue.reports import decode
+from pyovn.catalogue.reports import unbound_ports
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.path import host_name
@@ -29,13 +29,11 @@ from pyovn.schemas.nb_settings import SwitchPortOptions
 def hosts_with_interface(network: ReadNetwork, port: LogicalPort) -> list[Host]:
     """The hosts which report that they have an interface for a port, but cannot bind or keep it."""
     rows = network.southbound.where(sb.ChassisPrivate)
-    names = {
-        row.name for row in rows if any(report.subject == f"port:{port.name}" for report in decode(row.external_ids))
-    }
+    names = {row.name for row in rows if port.name in unbound_ports(row.external_ids)}
     return [host for host in all_hosts(network) if host.name in names] if names else []
 
 
-def second_interfaces(question: Question) -> Iterator[Evidence]:
+def second_interfaces(question: Question) -> Iterator[Fault]:
     """The evidence if two hosts have an interface for the port of an end."""
     if not question.on_hosts:
         return
@@ -44,9 +42,7 @@ def second_interfaces(question: Question) -> Iterator[Evidence]:
         row = question.northbound.named(nb.LogicalSwitchPort, port.name) if reporters else None
         if row is not None:
             column = Row(TABLE, port.name, "options", row.uuid)
-            yield from (
-                Evidence(fact, column, fate=Fate.AT_RISK) for fact in _rivalries(question, port, row, reporters)
-            )
+            yield from (Fault(fact, column, fate=Fate.AT_RISK) for fact in _rivalries(question, port, row, reporters))
 
 
 def _rivalries(
@@ -72,7 +68,7 @@ def _rivalries(
         )
 
 
-def sparing_hairpin(question: Question, loss: Evidence) -> Evidence:
+def sparing_hairpin(question: Question, loss: Fault) -> Fault:
     """A loss that is not certain if it comes from the MAC address in the sender's `addresses`, and the sender is a
     backend of the destination. A switch returns such packets without looking up that address.
     """

@@ -5,21 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fault import Fault
+from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.ovsdb.row import Table, tables_of
 from pyovn.schemas import nb, sb
 
 if TYPE_CHECKING:
+    from pyovn.catalogue.fault import Fault
     from pyovn.diagnostics.engine.explain.on_demand import OnDemand
-    from pyovn.northd.flow import Problem
 
 _OF_HOSTS = (sb.Chassis, sb.Encap, sb.PortBinding)
 
 
 def known_faults(
     question: Question, rows: Iterable[tuple[type[Table], str]], *, with_warnings: bool = False
-) -> list[Evidence]:
+) -> list[Fault]:
     """The faults of some northbound rows, each given by its table and UUID, in the order of the rows."""
     # Most answers need no check, and these modules import much of ovn-northd.
     from pyovn.northd.problems.contents import problems_at
@@ -27,10 +28,10 @@ def known_faults(
     problems = _engine(question).run(problems_at, dict.fromkeys(rows))
     if question.network.newer_release:
         problems = [problem for problem in problems if not problem.unknown]
-    return [_evidence(problem) for problem in dict.fromkeys(problems) if with_warnings or not problem.is_idle]
+    return [_as_cause(problem) for problem in dict.fromkeys(problems) if with_warnings or not problem.is_warning]
 
 
-def known_fault(question: Question, row: Table, *columns: str) -> Evidence | None:
+def known_fault(question: Question, row: Table, *columns: str) -> Fault | None:
     """The first fault or warning that concerns one of these columns of a row.
 
     If it blames another row, the column is that row's.
@@ -55,6 +56,6 @@ def _engine(question: Question) -> OnDemand:
     return engine
 
 
-def _evidence(problem: Problem) -> Evidence:
-    row = problem.blamed or Row(problem.table, problem.row, problem.column, problem.uuid)
-    return Evidence(problem.text, row, (problem.remedy,) if problem.remedy else (), is_fault=True)
+def _as_cause(problem: Fault) -> Fault:
+    """A problem as an answer shows it: its sentence names its row, and its `row` is the one to change."""
+    return replace(problem, sentence=problem.text, row=problem.blamed or problem.row)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import is_certain, is_testable
+from pyovn.catalogue.kinds import Kind
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.ordered import is_forbidden, is_of_host
 from pyovn.diagnostics.engine.explain.causes.owners import cloud_on_path, with_safe_fix
@@ -11,12 +12,14 @@ from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.explain.result import Answer, Leads, Verdict
 
 
-def with_leads(question: Question, answer: Answer, cause: Evidence) -> Answer:
+def with_leads(question: Question, answer: Answer, cause: Fault) -> Answer:
     """The answer in the words of its cloud, with its leads.
 
     It has none if no test follows, or if `cause` lies on a host.
     """
-    safe = with_safe_fix(question, answer)
+    # A cloud would say that no rule allows the traffic, although one is meant to.
+    has_rule = cause.kind is Kind.SENDER_GROUP
+    safe = with_safe_fix(question, answer, keeps_sentence=has_rule)
     if not question.tests_fix or not question.needs_cause or is_of_host(cause):
         return safe
     has_certain_fix = is_certain(cause.remedy)
@@ -24,7 +27,7 @@ def with_leads(question: Question, answer: Answer, cause: Evidence) -> Answer:
     for other in cause.alternatives:
         remedy = with_safe_fix(question, replace(answer, row=other.row, remedy=other.remedy)).remedy
         if is_testable(remedy):
-            alternatives.append(Evidence(other.sentence, other.row, remedy))
+            alternatives.append(Fault(other.sentence, other.row, remedy))
     # A cloud's certain fix may have become advice, which no test can refute.
     is_settled = is_forbidden(question, cause) or (has_certain_fix and not is_testable(safe.remedy))
     leads = Leads(
@@ -38,7 +41,7 @@ def with_leads(question: Question, answer: Answer, cause: Evidence) -> Answer:
     return replace(safe, leads=leads)
 
 
-def _removals(question: Question) -> tuple[Evidence, ...]:
+def _removals(question: Question) -> tuple[Fault, ...]:
     # An answer without a test does not need this module.
     from pyovn.diagnostics.engine.explain.removal import removals
 

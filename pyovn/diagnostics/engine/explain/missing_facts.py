@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, doubt
+from pyovn.catalogue.fault import Fault, doubt
 from pyovn.diagnostics.engine.explain.segments import crossings, switch_outputs
 from pyovn.diagnostics.engine.reach.exchange import Journey
 from pyovn.diagnostics.engine.reach.routing import in_networks
@@ -55,18 +55,18 @@ _ASK_FROM_OUTSIDE = "for the rest of the path, ask with an unused address of tha
 _LINK_LOCAL = [address_of("fe80::/10")]
 
 
-def _needing(sentence: str, fact: str, boxes: list[Box]) -> Evidence:
+def _needing(sentence: str, fact: str, boxes: list[Box]) -> Fault:
     """`fact` is the entry of the model that would decide the outcome."""
     return doubt(sentence, boxes, missing=fact)
 
 
-def missing_facts(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def missing_facts(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     of_requests = (_place_of_sender, _place_of_receiver, _routes_of_zones) if journey.is_request else ()
     for find in (*of_requests, _routes_of_guests, _cabling):
         yield from (each for each in find(network, journey) if each.missing)
 
 
-def _place_of_sender(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def _place_of_sender(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     sent = journey.sent
     entry = network.localnet_at(journey.sent.fields[INPORT])
     if entry is None:
@@ -98,7 +98,7 @@ def _visiting(journey: Journey, datapath: str) -> list[Box]:
     return [box for step in journey.steps if step.datapath.uuid == datapath for box in step.boxes]
 
 
-def _place_of_receiver(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def _place_of_receiver(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """The requests that leave for a physical network, although their destination may be somewhere else."""
     for step in journey.steps:
         localnet = network.localnet_at(step.fields[OUTPORT])
@@ -151,7 +151,7 @@ def _other_places(network: ReadNetwork, journey: Journey, step: Step) -> Iterato
             yield from ((port, boxes) for port in ports_on_route(network, router, PortAddress(number, ipv6, -1))[:1])
 
 
-def _routes_of_zones(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def _routes_of_zones(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """The requests for another zone that has its own way back to their sender: its gateway router, or its copy of a
     transit router.
     """
@@ -176,7 +176,7 @@ def _routes_of_zones(network: ReadNetwork, journey: Journey) -> Iterator[Evidenc
                 yield _needing(sentence, fact, intersect(routed, _visiting(journey, router.uuid)))
 
 
-def _routes_of_guests(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def _routes_of_guests(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     sent = journey.sent
     inport = journey.sent.fields[INPORT]
     if sent.ipv6 and journey.is_request:
@@ -191,7 +191,7 @@ def _routes_of_guests(network: ReadNetwork, journey: Journey) -> Iterator[Eviden
             yield _needing(sentence, f"the routes of the [[guest]] {network.port_number.names[number]}", boxes)
 
 
-def _cabling(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def _cabling(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """The packets that change segments although their sender may use no router, and those on a host that maps several
     segments.
     """
@@ -218,7 +218,7 @@ def _cabling(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
                 )
 
 
-def bypassing_ovn(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def bypassing_ovn(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """The packets that a machine outside decides, because they do not enter the logical network or need not do so."""
     sent = journey.sent
     entry = network.port_at(journey.sent.fields[INPORT])
@@ -249,7 +249,7 @@ def bypassing_ovn(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
         yield from _forwarded_by_nodes(network, journey)
 
 
-def _forwarded_by_nodes(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def _forwarded_by_nodes(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """The requests between nodes that a node in the mode `local` forwards itself: those of its pods, and those for
     local services.
     """

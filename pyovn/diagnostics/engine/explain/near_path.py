@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TypeAlias
 
-from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fault import Row
 from pyovn.diagnostics.engine.explain.causes.route_commands import nat_rules, static_routes
 from pyovn.diagnostics.engine.explain.causes.router_rows import covers
 from pyovn.diagnostics.engine.explain.question import Question

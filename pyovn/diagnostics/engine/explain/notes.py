@@ -6,7 +6,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.reports import decode
+from pyovn.catalogue.fix import line_of
+from pyovn.catalogue.reports import unbound_ports
 from pyovn.catalogue.tunnels import small_mtu, tunnel_overhead
 from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
@@ -129,11 +130,11 @@ def _empty_balancers(question: Question) -> Iterator[str]:
 
 def _reports(question: Question) -> Iterator[str]:
     """The problems that any ovn-controller reports for the two ports."""
-    subjects = [f"port:{end.port.name}" for end in (question.start, question.goal) if end.port]
+    ports = [end.port.name for end in (question.start, question.goal) if end.port]
     for row in question.southbound.where(sb.ChassisPrivate):
-        for report in decode(row.external_ids):
-            if report.subject in subjects:
-                yield f"chassis {row.name} reports: {report.text}"
+        for port, faults in unbound_ports(row.external_ids).items():
+            if port in ports:
+                yield from (f"chassis {row.name} reports: {fault.sentence}" for fault in faults)
 
 
 def overhead(question: Question, host: int) -> int:
@@ -178,11 +179,10 @@ def _too_long(question: Question, path: str, device: str, mtu: int, added: int =
             # The cloud sets the MTU in another way.
             return
         options = _dhcp(question, question.start.port) or _dhcp(question, question.goal.port)
-        remedy = (
-            f": {nbctl('set', 'DHCP_Options', options.uuid, f'options:mtu={mtu - added}')}"
-            if options and not cloud
-            else ""
-        )
+        remedy = ""
+        if options and not cloud:
+            fix = nbctl("set", "DHCP_Options", options.uuid, f"options:mtu={mtu - added}")
+            remedy = f": {line_of(fix)}"
         sentence, evidence, advice = small_mtu(path, device, mtu, added)
         yield f"{sentence}: {evidence}; {advice}{remedy}"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator
 
 from pyovn.catalogue import releases
-from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.catalogue.hosts import runs_controller
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.engine.explain.question import Question
@@ -37,38 +37,36 @@ def hosts_on_path(question: Question) -> set[int]:
     return {table.host for leg in question.legs for table in leg.tables} if question.on_hosts else set()
 
 
-def outdated_on_path(question: Question) -> Iterator[Evidence]:
+def outdated_on_path(question: Question) -> Iterator[Fault]:
     """The `outdated` evidence for the path of a question."""
     if question.on_hosts:
         yield from outdated(question.network, lambda hosts: hosts & hosts_on_path(question))
         yield from _too_old(question.network, hosts_on_path(question))
 
 
-def _too_old(network: ReadNetwork, hosts: Iterable[int]) -> Iterator[Evidence]:
+def _too_old(network: ReadNetwork, hosts: Iterable[int]) -> Iterator[Fault]:
     """The evidence about those of the hosts that misread the logical flows."""
     names = releases.hosts_of_age(releases.ControllerAge.TOO_OLD, filter(None, map(network.chassis, hosts)))
     if not names:
         return
     northd = releases.northd_release(network.southbound.where(sb.SBGlobal, columns="options"))
     if releases.needs_current_controllers(northd):
-        yield Evidence(
-            releases.outdated_controllers(some_of(names)), Row("Chassis", names[0], "name"), fate=Fate.AT_RISK
-        )
+        yield Fault(releases.outdated_controllers(some_of(names)), Row("Chassis", names[0], "name"), fate=Fate.AT_RISK)
 
 
-def outdated(network: ReadNetwork, relevant: Callable[[frozenset[int]], frozenset[int]]) -> Iterator[Evidence]:
+def outdated(network: ReadNetwork, relevant: Callable[[frozenset[int]], frozenset[int]]) -> Iterator[Fault]:
     """The evidence about ovn-northd, and about the doubtful hosts.
 
     If there are any, `relevant` selects those that matter.
     """
     if not is_compiled(network):
-        yield Evidence(NOT_COMPILED, fate=Fate.AT_RISK)
+        yield Fault(NOT_COMPILED, fate=Fate.AT_RISK)
     reasons = doubtful_hosts(network)
     hosts = relevant(frozenset(reasons)) if reasons else frozenset()
     for reason, sentence in _SENTENCES.items():
         if names := _names(network, (host for host in hosts if reasons[host] == reason)):
             sentence = sentence.format(hosts=some_of(names), has="has" if len(names) == 1 else "have")
-            yield Evidence(sentence, Row("Chassis", names[0], "name"), fate=Fate.AT_RISK)
+            yield Fault(sentence, Row("Chassis", names[0], "name"), fate=Fate.AT_RISK)
 
 
 def used_by(network: ReadNetwork, ends: Collection[End], hosts: frozenset[int]) -> frozenset[int]:

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pyovn.catalogue.evidence import Evidence, Fate
+from pyovn.catalogue.fault import Fate, Fault
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.hosts import host_faults
 from pyovn.diagnostics.engine.explain.causes.machines import port_faults
@@ -24,7 +24,7 @@ from pyovn.diagnostics.model.network.addresses import text_of
 _PACKETS = ("the request", "the reply", "the sender's second packet", "the receiver's second packet")
 
 
-def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Evidence]) -> Answer:
+def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Fault]) -> Answer:
     """The engine's answer with the result of a twin.
 
     The twin decides if the path has `features` that the engine does not model.
@@ -48,7 +48,7 @@ def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Ev
             "several hosts answer for the VIP with the router's MAC address, and physical switches use the last "
             "host to answer"
         )
-        return undecided_by(answer, Evidence(sentence))
+        return undecided_by(answer, Fault(sentence))
     if not answer.certain or results == {answer.reached} or (True in results and not answer.always):
         return answer
     on_path = (each.sentence for journey in attempts[0].journeys for each in unmodelled(attempts[0].network, journey))
@@ -59,14 +59,14 @@ def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Ev
             "only some connections pass the hosts' pipeline, depending on their order and on what physical "
             "switches have learned"
         )
-        return undecided_by(answer, Evidence(sentence))
+        return undecided_by(answer, Fault(sentence))
     if not features:
-        return undecided_by(answer, Evidence("the logical flows and the hosts' pipeline disagree"))
+        return undecided_by(answer, Fault("the logical flows and the hosts' pipeline disagree"))
     answer = replace(answer, way=(), back=(), depends=(), tunnels=(), uplinks=())
     if worst.is_open:
-        return judged(answer, [Evidence(f"{answer.source} reaches {answer.destination}", fate=Fate.ARRIVES)])
+        return judged(answer, [Fault(f"{answer.source} reaches {answer.destination}", fate=Fate.ARRIVES)])
     blamed = max(features, key=lambda each: bool(each.remedy))
-    return with_safe_fix(attempts[0], judged(answer, [Evidence(_failure(worst), blamed.row, blamed.remedy)]))
+    return with_safe_fix(attempts[0], judged(answer, [Fault(_failure(worst), blamed.row, blamed.remedy)]))
 
 
 def _beyond_pipeline(attempts: Sequence[Question]) -> str:

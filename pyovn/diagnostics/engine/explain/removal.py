@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from itertools import chain, islice
 from typing import TypeVar
 
-from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fault import Fault, Row
 from pyovn.catalogue.fix import atom, nbctl
 from pyovn.diagnostics.engine.explain.causes.balancing import STAGES
 from pyovn.diagnostics.engine.explain.near_path import (
@@ -79,7 +79,7 @@ _WITHOUT_EFFECT = (
 """The beginnings of common keys that do not change where a unicast packet goes. They would only use up the trials."""
 
 
-def removals(question: Question) -> tuple[Evidence, ...]:
+def removals(question: Question) -> tuple[Fault, ...]:
     """The removals to try, each with a sentence that names the removed part.
 
     Whole rows come first, and those near the loss.
@@ -110,7 +110,7 @@ def _matched_rule(question: Question, step: TraceStep) -> tuple[Table, str] | No
     return None
 
 
-def _matched_rows(question: Question) -> Iterator[Evidence]:
+def _matched_rows(question: Question) -> Iterator[Fault]:
     for step in _steps(question):
         datapath = step.datapath
         holder = nb.LogicalRouter if datapath.is_router else nb.LogicalSwitch
@@ -118,10 +118,10 @@ def _matched_rows(question: Question) -> Iterator[Evidence]:
         if matched := _matched_rule(question, step):
             rule, column = matched
             row = Row(rule.__table__, f"{called(datapath)} {_name(rule)}", "", rule.uuid)
-            yield Evidence(f"{_title(rule)} of {place(datapath)}", row, (nbctl(*removal, column, rule.uuid),))
+            yield Fault(f"{_title(rule)} of {place(datapath)}", row, (nbctl(*removal, column, rule.uuid),))
         elif step.stage in STAGES and (balancer := question.northbound.hinted(nb.LoadBalancer, step.hint)):
             row = Row(holder.__table__, called(datapath), "load_balancer", datapath.northbound)
-            yield Evidence(
+            yield Fault(
                 f"{_title(balancer)} on {place(datapath)}", row, (nbctl(*removal, "load_balancer", balancer.uuid),)
             )
 
@@ -149,7 +149,7 @@ def _whole(question: Question, table: type[T], uuid: str) -> T | None:
     return rows[0] if rows else None
 
 
-def _members(row: Table) -> Iterator[Evidence]:
+def _members(row: Table) -> Iterator[Fault]:
     column = _SETS.get(type(row))
     members = elements(row, column) if column else ()
     if column and len(members) > 1:
@@ -157,7 +157,7 @@ def _members(row: Table) -> Iterator[Evidence]:
             yield _part(row, column, f"{member} in {column}", "remove", atom(member))
 
 
-def _keys(row: Table) -> Iterator[Evidence]:
+def _keys(row: Table) -> Iterator[Fault]:
     for column in ("options", "other_config"):
         declared = _SETTINGS.get(f"{row.__table__}.{column}")
         if declared is None:
@@ -167,17 +167,17 @@ def _keys(row: Table) -> Iterator[Evidence]:
                 yield _part(row, column, f"{column}:{key}={value}", "remove", key)
 
 
-def _columns(row: Table) -> Iterator[Evidence]:
+def _columns(row: Table) -> Iterator[Fault]:
     for column in _OPTIONAL.get(type(row), ()):
         if getattr(row, column):
             yield _part(row, column, f"the {column}", "clear")
 
 
-def _part(row: Table, column: str, part: str, verb: str, *values: str) -> Evidence:
+def _part(row: Table, column: str, part: str, verb: str, *values: str) -> Fault:
     # The names of ports are unique. Those of other rows need not be.
     record = _name(row) if isinstance(row, nb.LogicalSwitchPort | nb.LogicalRouterPort) else row.uuid
     fix = nbctl(verb, row.__table__, record, column, *values)
-    return Evidence(f"{part} of {_title(row)}", Row(row.__table__, _name(row), column, row.uuid), (fix,))
+    return Fault(f"{part} of {_title(row)}", Row(row.__table__, _name(row), column, row.uuid), (fix,))
 
 
 def _name(row: Table) -> str:

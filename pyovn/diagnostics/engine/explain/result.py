@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from enum import Enum
 
-from pyovn.catalogue.evidence import Evidence, Row
-from pyovn.catalogue.fix import blanks_of, guesses_of, is_certain, is_testable
+from pyovn.catalogue.fault import Fault, Row
+from pyovn.catalogue.fix import Fix, blanks_of, guesses_of, is_certain, is_testable
 from pyovn.core.value import Value
 from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
 
@@ -69,7 +69,7 @@ class Suggestion(Value, frozen=True):
     """The row that is removed or changed."""
     sentence: str
     """The part that is removed."""
-    commands: tuple[str, ...]
+    commands: tuple[Fix, ...]
     """The commands that remove it. Empty if a cloud owns the row, or if the removal closes traffic that works."""
     effect: str
     """The effect of the removal on a copy of the databases."""
@@ -82,9 +82,9 @@ class Suggestion(Value, frozen=True):
 class Leads(Value, frozen=True):
     """The ways to find a better fix for a negative answer, which need a copy of the databases."""
 
-    alternatives: tuple[Evidence, ...] = ()
+    alternatives: tuple[Fault, ...] = ()
     """The fixes to test, in this order."""
-    removals: tuple[Evidence, ...] = ()
+    removals: tuple[Fault, ...] = ()
     """The removals to try if no fix works."""
     has_certain_fix: bool = False
     """Whether the northbound change has neither a blank nor a guess. A cloud's answer may have only advice instead."""
@@ -119,7 +119,7 @@ class Answer(Value, frozen=True):
     """The path of the reply."""
     row: Row | None = None
     """The row that blocks the traffic, if there is one."""
-    remedy: tuple[str, ...] = ()
+    remedy: tuple[Fix, ...] = ()
     """The commands that would let the traffic pass, or pass through a backend or route that fails."""
     depends: tuple[str, ...] = ()
     """The conditions on which a *yes* depends. If a remedy was tried on a copy of the databases, the conditions on
@@ -211,6 +211,13 @@ class Answer(Value, frozen=True):
     def blanks(self) -> tuple[str, ...]:
         """The placeholders in the remedy, for which the user must choose values."""
         return blanks_of(self.remedy)
+
+    @property
+    def run_on(self) -> tuple[str, ...]:
+        """For each command of the remedy, the machine on which it must run: the name of a host, or a description if
+        there are several or the host is not known. Empty for the machine on which the question was asked.
+        """
+        return tuple(fix.details.host for fix in self.remedy)
 
     @property
     def certain(self) -> bool:

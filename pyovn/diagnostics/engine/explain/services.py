@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
+from pyovn.catalogue.fault import Fate, Fault, Row, lost_if
 from pyovn.catalogue.fix import Blank, Guess
 from pyovn.catalogue.neutron import is_of_network, left_out_of_dhcp
 from pyovn.core.value import replace
@@ -66,7 +66,7 @@ def _way(question: Question, port: LogicalPort) -> tuple[Hop, ...]:
     return Hop("port", called(port), host), Hop("switch", called(switch), host, port.name, "", switch.northbound)
 
 
-def _refusal(question: Question, port: LogicalPort, service: str, cause: Evidence) -> Answer:
+def _refusal(question: Question, port: LogicalPort, service: str, cause: Fault) -> Answer:
     return with_safe_fix(
         question, judged(Answer(question.start.name, service, service, "", _way(question, port)), [cause])
     )
@@ -90,7 +90,7 @@ def _dhcp(question: Question, port: LogicalPort) -> Answer:
         if addresses:
             if ipv6 and _advertises_prefix(question, port):
                 gains.append("an IPv6 prefix by router advertisements")
-            elif isinstance(lease := _lease(question, port, addresses), Evidence):
+            elif isinstance(lease := _lease(question, port, addresses), Fault):
                 failures.append(lease)
             else:
                 gains.append(f"{lease} by DHCPv6" if ipv6 else f"{lease} by DHCP")
@@ -105,7 +105,7 @@ def _dhcp(question: Question, port: LogicalPort) -> Answer:
     row = Row("Logical_Switch_Port", port.name, "addresses")
     is_certain = not _may_have_other_server(question, port)
     first, *others = failures or [
-        Evidence(f"the port of {called(port)} has no IP address that OVN could offer", row, fate=lost_if(is_certain))
+        Fault(f"the port of {called(port)} has no IP address that OVN could offer", row, fate=lost_if(is_certain))
     ]
     found = _refusal(question, port, "dhcp", first)
     return replace(found, notes=(*found.notes, *(each.sentence for each in others), *([sentence] if gains else [])))
@@ -141,7 +141,7 @@ def _may_have_other_server(question: Question, port: LogicalPort) -> bool:
     )
 
 
-def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str | Evidence:
+def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str | Fault:
     """The address that OVN offers, of these of one family, or the reason why it offers none."""
     ipv6 = ":" in addresses[0]
     version = f"v{6 if ipv6 else 4}"
@@ -151,21 +151,21 @@ def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str |
         return _without_options(question, port, addresses[0], row)
     offered = next((each for each in addresses if is_within(each, options.cidr)), None)
     if offered is None:
-        return Evidence(
+        return Fault(
             f"the DHCP{version} options of {called(port)} are for {options.cidr}, which lacks {addresses[0]}", row
         )
     decided = Row("DHCP_Options", options.cidr, "options", options.uuid)
     if phrases := question.network.not_understood(options):
         fact = f"the DHCP options for {options.cidr} have {', '.join(phrases)}"
-        return Evidence(
+        return Fault(
             f"{fact}, whose meaning in {question.network.newer_release} pyovn does not know",
             decided,
             fate=Fate.PERHAPS_LOST,
         )
     if not is_served(options):
-        return Evidence(f"a DHCP option for {options.cidr} is missing or invalid; `pyovn problems` names it", decided)
+        return Fault(f"a DHCP option for {options.cidr} is missing or invalid; `pyovn problems` names it", decided)
     if options.options.get("dhcpv6_stateless") == "true":
-        return Evidence(
+        return Fault(
             f"DHCPv6 for {options.cidr} is stateless, and no router of OVN advertises the prefix",
             decided,
             fate=Fate.PERHAPS_LOST,
@@ -173,13 +173,13 @@ def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str |
     return next(_losses(question, port, *DHCP_REQUESTS[ipv6], port), offered)
 
 
-def _without_options(question: Question, port: LogicalPort, address: str, row: Row) -> Evidence:
+def _without_options(question: Question, port: LogicalPort, address: str, row: Row) -> Fault:
     """The cause if a port has no DHCP options for the family of an address."""
     ipv6 = ":" in address
     version = "v6" if ipv6 else "v4"
     fact = f"{called(port)} has no DHCP{version} options"
     if _may_have_other_server(question, port):
-        return Evidence(f"{fact}, so only a server outside OVN can answer it", row, fate=Fate.PERHAPS_LOST)
+        return Fault(f"{fact}, so only a server outside OVN can answer it", row, fate=Fate.PERHAPS_LOST)
 
     used = (_options(question, each, ipv6=ipv6) for each in question.network.ports(port.datapath, ""))
     of_neighbor = next((each.uuid for each in used if each and is_within(address, each.cidr)), None)
@@ -197,12 +197,12 @@ def _without_options(question: Question, port: LogicalPort, address: str, row: R
     if of_neighbor:
         fitting = Guess(of_neighbor, "OPTIONS", "other ports of the subnet use these options")
     fix = nbctl(f"lsp-set-dhcp{version}-options", port.name, fitting, need=EnableDhcp(port, address))
-    return Evidence(fact, row, (fix,))
+    return Fault(fact, row, (fix,))
 
 
 def _losses(
     question: Question, port: LogicalPort, target: PortAddress, kind: PacketKind, receiver: LogicalPort
-) -> Iterator[Evidence]:
+) -> Iterator[Fault]:
     """The cause if a request from the unspecified or the link-local address, or OVN's reply to it, does not arrive at
     `receiver`.
     """
@@ -225,21 +225,21 @@ def _losses(
         cause = refused_address(question, port, steps[-1])
         yield replace(cause, sentence=f"the DHCP offer is dropped: {cause.sentence}")
     switch = network.datapath(port.datapath)
-    yield Evidence(
+    yield Fault(
         f"{place(switch)} does not answer {kind}" + (f": it is lost in {steps[-1].stage_name}" if steps else "")
     )
 
 
-def _by_acl(question: Question, port: LogicalPort, acl: AttachedAcl, target: PortAddress, kind: PacketKind) -> Evidence:
+def _by_acl(question: Question, port: LogicalPort, acl: AttachedAcl, target: PortAddress, kind: PacketKind) -> Fault:
     row = acl.row
     version = 6 if target.ipv6 else 4
     decided = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)
     if row.direction != "from-lport":
-        return Evidence(acl.with_match(f"{acl.title} {row.action}s the packets for {kind}"), decided)
+        return Fault(acl.with_match(f"{acl.title} {row.action}s the packets for {kind}"), decided)
     need = Allow(row, port, None, version, any_address(version), str(target), kind.protocol, kind.port, False)
     match = f"inport == {quote(port.name)} && ip{version}.dst == {target} && {need.traffic}"
     remedy = nbctl(*acl_above(question, question.network.datapath(port.datapath), acl), match, "allow", need=need)
-    return Evidence(acl.with_match(f"{acl.title} {row.action}s the request to {kind}"), decided, (remedy,))
+    return Fault(acl.with_match(f"{acl.title} {row.action}s the request to {kind}"), decided, (remedy,))
 
 
 def dns_lookups(question: Question, name: str = "") -> list[Lookup]:
@@ -269,7 +269,7 @@ def _dns(question: Question, port: LogicalPort, name: str) -> Answer:
     row = Row("DHCP_Options", leases[0].cidr, "options", leases[0].uuid) if leases else None
     remedy = (nbctl("set", "DHCP_Options", row.uuid, "options:dns_server=" + Blank("IP")),) if row else ()
     fact = f"OVN gives {called(port)} no DNS server; if it has one of its own, ask about that address and udp/53"
-    return _refusal(question, port, "dns", Evidence(fact, row, remedy, fate=lost_if(bool(leases))))
+    return _refusal(question, port, "dns", Fault(fact, row, remedy, fate=lost_if(bool(leases))))
 
 
 def metadata_request(question: Question) -> Question:
@@ -291,7 +291,7 @@ def _metadata(question: Question, port: LogicalPort) -> Answer:
             if servers
             else f"the switch of {called(port)} lacks"
         )
-        cause = Evidence(
+        cause = Fault(
             f"{missing} a metadata port, of type localport",
             fate=lost_if(hop is None and not network.localnets(port.datapath)),
         )
@@ -314,5 +314,5 @@ def _metadata(question: Question, port: LogicalPort) -> Answer:
         )
     if found.reached and question.on_hosts and not is_plugged_here(question, port):
         note = f"only {found.way[0].host} shows whether the metadata port has an interface; ask there"
-        return judged(found, [Evidence(note, fate=Fate.AT_RISK)])
+        return judged(found, [Fault(note, fate=Fate.AT_RISK)])
     return found

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, doubt
+from pyovn.catalogue.fault import Fault, doubt
 from pyovn.diagnostics.engine.reach.exchange import Journey
 from pyovn.diagnostics.engine.reach.space import PORT, Box, divide
 from pyovn.diagnostics.engine.reach.steps import router_ports
@@ -23,7 +23,7 @@ from pyovn.diagnostics.model.outside.gateway_bridge import local_services, node_
 from pyovn.packet import slot
 
 
-def for_host(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def for_host(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """The requests for a shared address that a router drops or routes untranslated, apart from those for NodePorts,
     with a sentence.
     """

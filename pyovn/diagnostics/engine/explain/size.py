@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.hosts import own_tunnel
 from pyovn.diagnostics.engine.explain.notes import machine_mtu, overhead
@@ -30,15 +30,13 @@ def with_size(question: Question, answer: Answer, size: int) -> Answer:
     return replace(answer, depends=(*answer.depends, *_assumptions(question, answer, size)))
 
 
-def _of_machines(question: Question, size: int) -> Iterator[Evidence]:
+def _of_machines(question: Question, size: int) -> Iterator[Fault]:
     mtu = machine_mtu(question, default=0)
     if 0 < mtu < size:
-        yield Evidence(
-            f"packets of {size} bytes do not fit the MTU {mtu} that DHCP or a device gives to one of the VMs"
-        )
+        yield Fault(f"packets of {size} bytes do not fit the MTU {mtu} that DHCP or a device gives to one of the VMs")
 
 
-def _of_routers(question: Question, answer: Answer, size: int) -> Iterator[Evidence]:
+def _of_routers(question: Question, answer: Answer, size: int) -> Iterator[Fault]:
     names = [
         name
         for hop in (*answer.way, *answer.back)
@@ -54,9 +52,9 @@ def _of_routers(question: Question, answer: Answer, size: int) -> Iterator[Evide
         sentence = f"packets of {size} bytes exceed the gateway_mtu {mtu} of {name}"
         column = Row("Logical_Router_Port", name, "options", row.uuid)
         if RouterPortOptions.gateway_mtu_bypass in row.options:
-            yield Evidence(f"{sentence}, unless they match its gateway_mtu_bypass", column, fate=Fate.PERHAPS_LOST)
+            yield Fault(f"{sentence}, unless they match its gateway_mtu_bypass", column, fate=Fate.PERHAPS_LOST)
         else:
-            yield Evidence(f"{sentence}; the router tells the sender to use smaller ones", column)
+            yield Fault(f"{sentence}; the router tells the sender to use smaller ones", column)
 
 
 def _host_pairs(question: Question, answer: Answer) -> list[tuple[int, int]]:
@@ -66,13 +64,13 @@ def _host_pairs(question: Question, answer: Answer) -> list[tuple[int, int]]:
     return [(numbers[one], numbers[other]) for one, other in answer.tunnels if one in numbers and other in numbers]
 
 
-def _of_tunnels(question: Question, answer: Answer, size: int) -> Iterator[Evidence]:
+def _of_tunnels(question: Question, answer: Answer, size: int) -> Iterator[Fault]:
     for one, other in _host_pairs(question, answer):
         row = own_tunnel(question, one, other) or own_tunnel(question, other, one)
         added = overhead(question, other)
         if row is not None and row.mtu and row.mtu < size + added:
             reason = f"it adds {added} bytes, and {row.status.get('tunnel_egress_iface')} has the MTU {row.mtu}"
-            yield Evidence(f"packets of {size} bytes do not fit through the tunnel {row.name}: {reason}")
+            yield Fault(f"packets of {size} bytes do not fit through the tunnel {row.name}: {reason}")
 
 
 def _assumptions(question: Question, answer: Answer, size: int) -> Iterator[str]:

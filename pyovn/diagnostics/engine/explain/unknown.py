@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TypeAlias
 
-from pyovn.catalogue.evidence import Evidence, Fate, doubt
+from pyovn.catalogue.fault import Fate, Fault, doubt
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.answer import explain, is_one_kind
 from pyovn.diagnostics.engine.explain.causes.outside import snat_without_gateway
@@ -130,12 +130,12 @@ def _settled(part: Reachability, passage: Passage, box: Box, answer: Answer, unk
     if answer.certain and is_one_kind((box,)) and box[SENDER].bit_count() == box[TARGET].bit_count() == 1:
         return part.corrected([box], []) if answer.reached else part.corrected([], [box])
     if answer.reached:
-        answer = undecided_by(answer, Evidence("the hosts' pipeline decides it; ask about one pair and one port"))
+        answer = undecided_by(answer, Fault("the hosts' pipeline decides it; ask about one pair and one port"))
     unknown.append(([box], answer))
     return part
 
 
-def _unknown(network: ReadNetwork, part: Reachability, reasons: list[tuple[Passage, Evidence]]) -> Undecided:
+def _unknown(network: ReadNetwork, part: Reachability, reasons: list[tuple[Passage, Fault]]) -> Undecided:
     by_sentence: dict[str, tuple[list[Box], Answer]] = {}
     for passage, reason in reasons:
         if reason.sentence not in by_sentence:
@@ -147,7 +147,7 @@ def _unknown(network: ReadNetwork, part: Reachability, reasons: list[tuple[Passa
     return [(tidy(boxes), answer) for boxes, answer in by_sentence.values()]
 
 
-def _reasons(network: ReadNetwork, passage: Passage) -> Iterator[Evidence]:
+def _reasons(network: ReadNetwork, passage: Passage) -> Iterator[Fault]:
     reasons = list(not_understood(passage.context))
     for journey in passage.journeys:
         reasons += (
@@ -166,7 +166,7 @@ def _reasons(network: ReadNetwork, passage: Passage) -> Iterator[Evidence]:
     return _effective(reasons, passage.answered)
 
 
-def _effective(reasons: Iterable[Evidence], passing: list[Box]) -> Iterator[Evidence]:
+def _effective(reasons: Iterable[Fault], passing: list[Box]) -> Iterator[Fault]:
     """Each reason with only those packets whose verdict it changes.
 
     `passing` has the packets for which the engine says *yes*.

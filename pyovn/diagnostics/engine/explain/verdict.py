@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from pyovn.catalogue.evidence import Evidence, Fate
+from pyovn.catalogue.fault import Fate, Fault
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.result import Answer, Verdict
 
@@ -32,7 +32,7 @@ Packets start with *yes*. The losses come first, in the order of the path, then 
 _BEST_FIRST = (YES, UNCONFIRMED, UNKNOWN, NO)
 
 
-def verdict_after(evidence: Iterable[Evidence], verdict: Verdict = YES) -> Verdict:
+def verdict_after(evidence: Iterable[Fault], verdict: Verdict = YES) -> Verdict:
     for each in evidence:
         verdict = _CHANGES[verdict].get(each.fate, verdict)
     return verdict
@@ -54,13 +54,13 @@ def is_always(verdicts: Collection[Verdict]) -> bool | None:
     return worst.reached if worst.certain else None
 
 
-def judged(answer: Answer, evidence: Iterable[Evidence]) -> Answer:
+def judged(answer: Answer, evidence: Iterable[Fault]) -> Answer:
     """An answer with further evidence.
 
     The evidence that overturns it gives the sentence, the row and the fix, and the rest are notes.
     """
     verdict = answer.verdict
-    deciding: Evidence | None = None
+    deciding: Fault | None = None
     notes = list[str]()
     missing = list(answer.missing)
     fork_doubt = answer.fork_doubt
@@ -91,7 +91,7 @@ def judged(answer: Answer, evidence: Iterable[Evidence]) -> Answer:
     return replace(answer, owner=(), advice=(), effect="", opens=(), closes=(), changes=(), suggestion=None, leads=None)
 
 
-def undecided_by(answer: Answer, reason: Evidence) -> Answer:
+def undecided_by(answer: Answer, reason: Fault) -> Answer:
     """The *unknown* answer that has this reason, with the path and the notes of `answer`."""
     if answer.verdict is UNKNOWN and answer.sentence == reason.sentence:
         return answer

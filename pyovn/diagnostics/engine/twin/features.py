@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from functools import reduce
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.catalogue.fix import Blank, joined, setting_fix
+from pyovn.catalogue.fault import Fate, Fault, Row
+from pyovn.catalogue.fix import Blank, Fix, joined, setting_fix
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.engine.reach.exchange import Journey
 from pyovn.diagnostics.engine.reach.mac_hosts import has_own_mac, host_of_router_port
@@ -100,11 +100,11 @@ class Feature(NamedTuple):
     boxes: list[Box]
     row: Row | None = None
     """The row that has the feature."""
-    remedy: tuple[str, ...] = ()
+    remedy: tuple[Fix, ...] = ()
     """The change that makes the feature work, if it lacks a setting."""
 
 
-def unmodelled(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def unmodelled(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """The evidence for each entry of `UNMODELLED` that a path has.
 
     Its row and fix apply if the twin loses the packets.
@@ -121,7 +121,7 @@ def unmodelled(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
             sentence = f"the path depends on {' and '.join(names)}, which the logical flows do not decide"
             row = next((each.row for each in features if each.row), None)
             remedy = tuple(dict.fromkeys(line for each in features for line in each.remedy))
-            yield Evidence(
+            yield Fault(
                 sentence, row, remedy, Fate.UNKNOWN if names[0] in NOT_IN_TWIN else Fate.UNMODELLED, tuple(boxes)
             )
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from itertools import chain
 
 from pyovn.catalogue.addresses import SHARED, Owner, rivals, two_owners
-from pyovn.catalogue.evidence import Evidence, doubt
+from pyovn.catalogue.fault import Fault, doubt
 from pyovn.diagnostics.engine.reach.exchange import Journey
 from pyovn.diagnostics.engine.reach.physical import attachments
 from pyovn.diagnostics.engine.reach.steps import is_gateway_port
@@ -33,7 +33,7 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
 
 
-def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """The packets on a physical network that have a contested address, each set with a sentence that names
     its owners.
     """

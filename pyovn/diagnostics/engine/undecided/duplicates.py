@@ -13,7 +13,7 @@ from itertools import combinations
 from typing import NamedTuple
 
 from pyovn.catalogue.addresses import Holder, duplicate_fault
-from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.engine.reach.exchange import Journey
 from pyovn.diagnostics.engine.reach.space import Box
 from pyovn.diagnostics.engine.reach.values import OUTPORT, equal, within
@@ -38,7 +38,7 @@ class Duplicate(NamedTuple):
     """The family of an IP address; None for a MAC address."""
     is_routed: bool
     """Whether routers have a flow for each of the ports. They have none for a disabled port."""
-    faults: tuple[Evidence, ...]
+    faults: tuple[Fault, ...]
     """For each of the ports, the fault whose fix leaves the address to it."""
 
     @property

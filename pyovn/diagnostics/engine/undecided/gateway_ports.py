@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row, doubt
+from pyovn.catalogue.fault import Fate, Fault, Row, doubt
 from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.diagnostics.engine.reach.exchange import Journey
@@ -21,7 +21,7 @@ SMALL_PACKET = 104
 """The size of an IPv6 ping. The engine assumes that packets fit through every port."""
 
 
-def doubtful_router_ports(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def doubtful_router_ports(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     for narrow, fact, boxes in marked_ports(network, journey, _tiny_mtu):
         yield doubt(fact, boxes, fate=Fate.PERHAPS_LOST, row=Row("Logical_Router_Port", narrow.name, "options"))
     for shared, fact, boxes in marked_ports(network, journey, _in_several_routers):

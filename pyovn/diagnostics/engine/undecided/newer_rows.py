@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Row, doubt
+from pyovn.catalogue.fault import Fault, Row, doubt
 from pyovn.diagnostics.engine.reach.conjuncts import conjuncts
 from pyovn.diagnostics.engine.reach.matches import readable_predicate
 from pyovn.diagnostics.engine.reach.packets import PacketSet
@@ -37,7 +37,7 @@ class NewerRow(NamedTuple):
     """The packets that the row is about, as a logical match."""
 
 
-def newer_rows(network: ReadNetwork, visits: Visits) -> Iterator[Evidence]:
+def newer_rows(network: ReadNetwork, visits: Visits) -> Iterator[Fault]:
     by_datapath: dict[str, dict[int, PacketSet]] = {}
     for (datapath, _), sets in visits.items():
         by_datapath.setdefault(datapath, {}).update((id(packets), packets) for packets in sets if packets.boxes)
@@ -58,7 +58,7 @@ def _by_port(sets: list[PacketSet]) -> dict[int, list[PacketSet]]:
     return found
 
 
-def _matching(network: ReadNetwork, rows: list[NewerRow], sets: list[PacketSet]) -> Iterator[Evidence]:
+def _matching(network: ReadNetwork, rows: list[NewerRow], sets: list[PacketSet]) -> Iterator[Fault]:
     for row, phrases, match in rows:
         boxes: dict[Box, None] = {}
         for packets in sets:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row, doubt
+from pyovn.catalogue.fault import Fate, Fault, Row, doubt
 from pyovn.diagnostics.engine.comparison.on_path import out_of_step, out_of_step_ahead
 from pyovn.diagnostics.engine.reach.flows import lets_pass
 from pyovn.diagnostics.engine.reach.matches import is_unreadable
@@ -23,7 +23,7 @@ from pyovn.schemas.sb_settings import FlowIds
 _WITH_MATCHES = (nb.ACL, nb.LogicalRouterPolicy, nb.QoS, nb.NAT, nb.MirrorRule)
 
 
-def not_understood(context: WalkContext) -> Iterator[Evidence]:
+def not_understood(context: WalkContext) -> Iterator[Fault]:
     """The evidence for all packets that have been followed with this context."""
     by_flow: dict[tuple[str, str], list[Unparsed]] = {}
     for each in context.unparsed:
@@ -42,7 +42,7 @@ def not_understood(context: WalkContext) -> Iterator[Evidence]:
         yield from out_of_step_ahead(context)
 
 
-def _unparsed(network: ReadNetwork, met: list[Unparsed]) -> Iterator[Evidence]:
+def _unparsed(network: ReadNetwork, met: list[Unparsed]) -> Iterator[Fault]:
     """The evidence for one flow of one datapath."""
     datapath, flow, _ = met[0]
     for stored in network.southbound.where(sb.LogicalFlow, "_uuid", flow.uuid, columns="match actions external_ids"):

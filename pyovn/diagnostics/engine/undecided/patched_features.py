@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.diagnostics.engine.reach.flows import tables_in
 from pyovn.diagnostics.engine.reach.match_terms import terms_of
 from pyovn.diagnostics.engine.reach.matches import groups_of, match_predicate
@@ -56,7 +56,7 @@ class Patched(NamedTuple):
     """The packets at that stage that the difference concerns."""
 
 
-def patched_features(network: ReadNetwork, visits: Visits) -> Iterator[Evidence]:
+def patched_features(network: ReadNetwork, visits: Visits) -> Iterator[Fault]:
     for uuid in dict.fromkeys(datapath for datapath, _ in visits):
         datapath = network.datapath(uuid)
         if datapath.is_router:
@@ -73,17 +73,17 @@ def _packets_at(visits: Visits, datapath: Datapath, stage: Stage) -> list[Packet
     return [packets for packets in visits.get((datapath.uuid, (stage.pipeline, stage.number)), ()) if packets.boxes]
 
 
-def _doubt(network: ReadNetwork, behavior: str, row: Row, boxes: list[Box]) -> Evidence:
+def _doubt(network: ReadNetwork, behavior: str, row: Row, boxes: list[Box]) -> Fault:
     origin = unpatched_origin(network)
     assert origin is not None
     sentence = f"{origin.fork}'s ovn-northd {behavior}, {without_patches(origin)}"
-    return Evidence(sentence, row, fate=Fate.UNKNOWN, packets=tuple(dict.fromkeys(boxes)), is_about_fork=True)
+    return Fault(sentence, row, fate=Fate.UNKNOWN, packets=tuple(dict.fromkeys(boxes)), is_about_fork=True)
 
 
 # Routes by source
 
 
-def _source_routes(network: ReadNetwork, router: Datapath, sets: list[PacketSet]) -> Iterator[Evidence]:
+def _source_routes(network: ReadNetwork, router: Datapath, sets: list[PacketSet]) -> Iterator[Fault]:
     """The packets that take a route by source, although they match a route that the fork ranks at least as high."""
     routes = _routes_by_source(network, router)
     if not routes:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, Fate, doubt
+from pyovn.catalogue.fault import Fate, Fault, doubt
 from pyovn.catalogue.upstream import Difference, runs_upstream
 from pyovn.diagnostics.engine.reach.conjuncts import conjuncts
 from pyovn.diagnostics.engine.reach.exchange import Journey
@@ -60,12 +60,12 @@ _NEXT_HOPS = (field_named(NEXT_HOP_IPV4), field_named(NEXT_HOP_IPV6))
 _DESTINATIONS = tuple(map(field_named, ("outport", "ip4.dst", "ip6.dst", "ip4.src", "ip6.src")))
 
 
-def undefined_outcomes(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def undefined_outcomes(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     for find in (contested_addresses, _ties, _contested_ports, _not_interconnected, _leaving_zones, _undefined_losses):
         yield from find(network, journey)
 
 
-def _undefined_losses(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def _undefined_losses(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """The undefined outcomes of which the engine has followed the best."""
     for tie in journey.ties:
         if {decision_of(tie.flow.actions), decision_of(tie.rival.actions)} == _TRACKED_OR_TRANSLATED:
@@ -85,12 +85,12 @@ def _undefined_losses(network: ReadNetwork, journey: Journey) -> Iterator[Eviden
                 )
 
 
-def _contested_ports(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def _contested_ports(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     for port, other, boxes in marked_ports(network, journey, _subport_with_same_tag):
         yield doubt(f"the path depends on {port.name}, a subport with the same parent and VLAN tag as {other}", boxes)
 
 
-def _ties(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def _ties(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """Report the northbound rules that disagree about a packet and have the same priority."""
     ties = [tie for tie in journey.ties if tie.flow.priority < _ABOVE_ACLS]
     if not ties:
@@ -168,7 +168,7 @@ def _subport_with_same_tag(network: ReadNetwork, port: LogicalPort) -> str:
     return min(set(twins) - {port.name}, default="")
 
 
-def _leaving_zones(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def _leaving_zones(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """Report the packets that come from or go to a zone which is not among several given ones."""
     for step in journey.steps:
         for port in map(network.port_at, (step.fields[INPORT], step.fields[OUTPORT])):
@@ -176,7 +176,7 @@ def _leaving_zones(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]
                 yield doubt(port.options[GAP], step.boxes, fate=Fate.AT_RISK)
 
 
-def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """Report hosts without `ovn-is-interconn` that exchange packets with another availability zone.
 
     Only pyovn's ovn-controller gives them the tunnels.

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from enum import IntEnum
 from typing import ClassVar, TypeAlias
 
-from pyovn.catalogue.fix import Fix, Rewrite, joined, notes_of, with_blanks
+from pyovn.catalogue.fix import Fix, Rewrite, chained, notes_of, only_advice, with_blanks
 from pyovn.core.value import Value
 from pyovn.diagnostics.model.clouds import needs
 from pyovn.diagnostics.model.clouds.changes import TERMS, in_terms
@@ -169,18 +169,14 @@ class Cloud:
                 is_own = True
         return self.fix(network, direct.details.need, direct) if is_own else Proposal()
 
-    def fix_line(self, network: ReadNetwork, direct: Fix, subject: str) -> str:
+    def fix_in_one_line(self, network: ReadNetwork, direct: Fix, subject: str) -> Fix:
         """The replacement for a northbound change as one line for the shell, with its notes or the advice
         as a comment.
         """
         fix = self.fix_for(network, direct)
-        comment = "; ".join(
-            notes_of(fix.commands)
-            if fix.commands
-            else (fix.advice or self.advice([direct], subject), *direct.details.notes)
-        )
-        line = joined(" && ", fix.commands)
-        return joined("  ", filter(None, [line, comment and f"# {comment}"]))
+        if not fix.commands:
+            return only_advice("; ".join((fix.advice or self.advice([direct], subject), *direct.details.notes)))
+        return chained(*fix.commands, advice="; ".join(notes_of(fix.commands)))
 
 
 def ids_of(network: ReadNetwork, table: type[Table], *, uuid: str = "", name: str = "") -> Ids:

@@ -7,6 +7,7 @@ their values.
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Iterable
 from typing import ClassVar
 
@@ -26,7 +27,7 @@ from pyovn.diagnostics.model.clouds.cloud import (
 from pyovn.diagnostics.model.clouds.naming import NamedRow
 from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.network.view import ReadNetwork
-from pyovn.diagnostics.model.network.words import CIDR, called, command
+from pyovn.diagnostics.model.network.words import CIDR, called
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 
@@ -112,7 +113,7 @@ class Incus(Cloud):
         """A command for the network or ACL that the name `row` belongs to."""
         blank, table = ("ACL", "networks_acls") if row.startswith(f"{self._prefix}_acl") else ("NETWORK", "networks")
         query = f"SELECT o.name, p.name FROM {table} o JOIN projects p ON p.id = project_id WHERE o.id = {_id(row)}"
-        lookup = f"{blank} and PROJECT are the names from: {self._admin} {command('sql', 'global', query)}"
+        lookup = f"{blank} and PROJECT are the names from: {self._admin} sql global {shlex.quote(query)}"
         words = (with_blanks(word, blank, "LISTEN_ADDRESS", CIDR) for word in line.split())
         return causing(rows, self._client, *words, "--project", Blank("PROJECT"), notes=[lookup, *notes])
 

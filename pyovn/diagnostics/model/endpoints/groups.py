@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import TypeAlias
 
 from pyovn.diagnostics.model.database.memory import remembered
+from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.endpoints.lookup import (
     INTERNET,
     NEIGHBOR,
@@ -17,7 +18,13 @@ from pyovn.diagnostics.model.endpoints.lookup import (
     resolve,
     unknown_name,
 )
-from pyovn.diagnostics.model.endpoints.translations import as_target, balanced, external_addresses, meanings
+from pyovn.diagnostics.model.endpoints.translations import (
+    as_target,
+    balanced,
+    external_addresses,
+    meanings,
+    only_reserves_address,
+)
 from pyovn.diagnostics.model.network.addresses import is_within, parse_address
 from pyovn.diagnostics.model.network.errors import Unclear
 from pyovn.diagnostics.model.network.view import MACHINES, ReadNetwork
@@ -47,7 +54,12 @@ def ends_in(group: EndGroup) -> EndSet:
 @remembered
 def machines_on(network: ReadNetwork, switch: str) -> EndSet:
     """The endpoints of a switch's VMs."""
-    return frozenset(end_of(network, port) for port in network.ports(switch) if port.kind in MACHINES)
+    return frozenset(_vms_among(network, (port for port in network.ports(switch) if port.kind in MACHINES)))
+
+
+def _vms_among(network: ReadNetwork, ports: Iterable[LogicalPort]) -> Iterator[End]:
+    """The endpoints of some ports, without those that only reserve an address."""
+    return (end_of(network, port) for port in ports if not only_reserves_address(network, port))
 
 
 @remembered
@@ -137,9 +149,7 @@ def _named(network: ReadNetwork, word: str, *, wide: bool, senders: EndSet = fro
         return grouped([end])
     if (found := resolve(network, word)) is None:
         raise unknown_name(network, word)
-    return grouped(
-        machines_on(network, found.switch) if found.switch else (end_of(network, port) for port in found.members)
-    )
+    return grouped(machines_on(network, found.switch) if found.switch else _vms_among(network, found.members))
 
 
 def _in_subnet(network: ReadNetwork, subnet: str, *, wide: bool, is_target: bool) -> list[End]:

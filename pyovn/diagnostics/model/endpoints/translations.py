@@ -8,7 +8,7 @@ from typing import NamedTuple
 from pyovn.diagnostics.model.clouds.known import is_never_bound
 from pyovn.diagnostics.model.database.fetch import elements, present
 from pyovn.diagnostics.model.database.memory import remembered
-from pyovn.diagnostics.model.database.ports import Datapath
+from pyovn.diagnostics.model.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.model.endpoints.lookup import ADDRESS, INTERNET, End, plain_address
 from pyovn.diagnostics.model.endpoints.routes import router_addresses
 from pyovn.diagnostics.model.network.addresses import (
@@ -63,12 +63,15 @@ def meanings(network: ReadNetwork, text: str, end: End) -> list[End]:
 
 def _reserved_vip(network: ReadNetwork, end: End) -> str:
     """The VIP that a cloud has reserved by a port without a VM; empty for any other endpoint."""
-    if end.port is None or end.port.chassis or not end.addresses:
-        return ""
-    binding = network.southbound.one(sb.PortBinding, "logical_port", end.port.name)
-    if binding is None or not is_never_bound(binding.external_ids):
+    if end.port is None or not only_reserves_address(network, end.port):
         return ""
     return next((address for address in end.addresses if address in balanced(network)), "")
+
+
+def only_reserves_address(network: ReadNetwork, port: LogicalPort) -> bool:
+    """Whether a cloud has made a port without a VM, such as that of a load balancer's VIP."""
+    binding = None if port.chassis else network.southbound.one(sb.PortBinding, "logical_port", port.name)
+    return binding is not None and is_never_bound(binding.external_ids)
 
 
 def as_target(network: ReadNetwork, text: str, end: End, senders: Iterable[End]) -> End:

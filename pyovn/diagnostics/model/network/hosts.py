@@ -27,7 +27,7 @@ def is_mapped(network: ReadNetwork, host: int, localnet: LogicalPort) -> bool:
     name = PortOptions.network_name(localnet.options)
     if chassis is None or name not in bridge_mappings(chassis):
         return host == ANY_HOST
-    return all(report.subject != f"network:{name}" for report in decode(_private(network, chassis).external_ids))
+    return all(fault.network != name for fault in decode(_private(network, chassis).external_ids))
 
 
 def is_compiled(network: ReadNetwork) -> bool:

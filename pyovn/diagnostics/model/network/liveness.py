@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Fate
+from pyovn.catalogue.fault import Fate
 from pyovn.catalogue.hosts import runs_controller
 from pyovn.diagnostics.model.database.memory import remembered
 from pyovn.diagnostics.model.database.sessions import Sessions

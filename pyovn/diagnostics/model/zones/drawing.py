@@ -6,11 +6,12 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any, TypeVar
 
+from pyovn.catalogue.fault import Fault, row_fault
+from pyovn.core import value
 from pyovn.diagnostics.model.database.ports import HOME
 from pyovn.diagnostics.model.zones.agreement import disagreements, shared_switches
 from pyovn.diagnostics.model.zones.join import Joined, unmarked
 from pyovn.diagnostics.model.zones.rows import insertions
-from pyovn.northd.flow import Problem
 from pyovn.northd.problems.finder import SB_TABLES, ordered, problems_of
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import Table, replace
@@ -55,14 +56,16 @@ class Drawing:
                 yield row
         yield from merged.values()
 
-    def _problems(self, newer_release: str) -> Iterator[Problem]:
+    def _problems(self, newer_release: str) -> Iterator[Fault]:
         for zone, renaming in self._joined.renamings.items():
             hosts = [row for row in zone.southbound if row.table in SB_TABLES] if zone.has_hosts else []
             for problem in problems_of([*zone.northbound, *hosts], newer_release):
                 uuid = renaming.uuids.get(problem.uuid, problem.uuid)
-                yield problem._replace(fact=f"in zone {zone.name}, {problem.fact}", uuid=self.boxes.get(uuid, uuid))
+                yield value.replace(problem, sentence=f"in zone {zone.name}, {problem.sentence}").with_row(
+                    uuid=self.boxes.get(uuid, uuid)
+                )
         for each in disagreements(self._joined.zones):
-            yield Problem(each.table, each.row, f"in zone {each.zone}, {each.fact}")
+            yield row_fault(each.table, each.row, f"in zone {each.zone}, {each.fact}")
 
 
 def without_marks(value: T) -> T:

@@ -77,7 +77,7 @@ class Joined:
         southbound_root = next(iter(zone.table(sb.SBGlobal).values()), sb.SBGlobal())
         return Provenance(northbound, southbound, (northbound_root, southbound_root))
 
-    def in_zone(self, zone: ZoneRows, command: str) -> str:
+    def in_zone(self, zone: ZoneRows, command: Fix) -> Fix:
         """A command with the names and UUIDs that its rows have in their zone."""
         renaming = self.renamings[zone]
         old = {new: old for old, new in (*renaming.ports.items(), *renaming.uuids.items()) if _MARK not in new}
@@ -86,7 +86,7 @@ class Joined:
         def restored(text: str) -> str:
             return unmarked(names.sub(lambda found: old[found[0]], text))
 
-        return command.rewritten(restored) if isinstance(command, Fix) else restored(command)
+        return command.rewritten(restored)
 
     def _name_ports(self) -> None:
         names = {zone: _port_types(zone) for zone in self.zones}

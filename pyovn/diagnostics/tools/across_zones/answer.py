@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Collection, Iterator, Sequence
 
-from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fault import Fault
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.from_words import answer_to
 from pyovn.diagnostics.engine.explain.result import MAX_NAMES, Answer
@@ -76,7 +76,7 @@ def _with_leads_in_zone(network: ZoneNetwork, found: Answer, localized: Answer) 
         return localized
     zone = network.zone_of(found)
 
-    def in_zone(leads: tuple[Evidence, ...]) -> Iterator[Evidence]:
+    def in_zone(leads: tuple[Fault, ...]) -> Iterator[Fault]:
         for lead in leads:
             if network.joined and network.zone_of(replace(found, row=lead.row)) is zone:
                 yield replace(lead, remedy=tuple(network.joined.in_zone(zone, fix) for fix in lead.remedy))

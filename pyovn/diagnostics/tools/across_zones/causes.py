@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fault import Row
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.result import Answer
 from pyovn.diagnostics.model.network.addresses import addresses_in

@@ -4,14 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.catalogue.fault import Fault
 from pyovn.core.listing import counted
 from pyovn.diagnostics.model.network.provenance import Copy, Provenance
 from pyovn.diagnostics.model.network.words import command
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_fault,
+)
 from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, SOUTHBOUND, Node
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 
 
-def database_files(node: Node) -> Iterator[Finding]:
+def database_files(node: Node) -> Iterator[Fault]:
     """Check that the southbound flows are those of the rows in the northbound file."""
     # Import late, because these modules load slowly and only files need them.
     from pyovn.diagnostics.engine.comparison.differences import all_differences
@@ -26,6 +30,6 @@ def database_files(node: Node) -> Iterator[Finding]:
     if found := all_differences(network):
         problem = f"the two databases differ in {counted(len(found), 'row')}"
         listing = command("pyovn", "problems", f"--nb={northbound}", f"--sb={southbound}")
-        yield Finding(
-            problem, found[0].sentence, f"{listing}  # lists them; if new copies differ too, check ovn-northd"
+        yield host_fault(
+            problem, found[0].sentence, listing.but(advice="lists them; if new copies differ too, check ovn-northd")
         )

@@ -5,13 +5,20 @@ from __future__ import annotations
 import math
 import operator
 import re
+import shlex
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 
-from pyovn.catalogue.fix import Blank, Fix, with_blanks
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import Blank, Fix, chained, parse_line, setting_fix
 from pyovn.core.listing import counted
 from pyovn.diagnostics.model.network.words import command, vsctl
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_fault,
+    host_note,
+    symptom,
+)
 from pyovn.diagnostics.tools.doctor.node import (
     CONTROLLER_PROTOCOL,
     NORTHBOUND,
@@ -23,8 +30,7 @@ from pyovn.diagnostics.tools.doctor.node import (
 )
 from pyovn.diagnostics.tools.doctor.releases import own_release
 from pyovn.diagnostics.tools.doctor.services import restart, restart_switch, start_switch, with_its_options
-from pyovn.diagnostics.tools.doctor.symptoms import Symptom
-from pyovn.diagnostics.tools.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer, Note, failure_of
+from pyovn.diagnostics.tools.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, NoAnswer, failure_of
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
@@ -36,11 +42,6 @@ RECONNECTION_S = 2.0
 """How long `ovn-controller` gets to connect again, as it does after a renewal of its certificate."""
 _OLDER_DATA = re.compile(r"[^|\n]*(?:behind another server of its cluster|server has stale data).*")
 """The log messages of pyovn's daemons and of upstream's."""
-_REMOTE_FIX = with_blanks(
-    "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=REMOTE  # if the address is wrong; "
-    "else check the server and the network",
-    "REMOTE",
-)
 _REFUSED_CLIENT = re.compile(r'RBAC rules for client \\?"(.*?)\\?" role')
 _WRITE_FAILURE = re.compile(r"I/O error: (\S+): \w+ failed")
 
@@ -73,12 +74,12 @@ def _missed_number(node: Node, database: str, reached: Callable[[], float]) -> i
     return wanted if reached() < wanted else None
 
 
-def switch_daemons(node: Node) -> Iterator[Finding]:
+def switch_daemons(node: Node) -> Iterator[Fault]:
     """Check the host's `ovsdb-server` and `ovs-vswitchd`."""
     if reason := failure_of(lambda: node.settings):
-        yield Finding("the switch's ovsdb-server does not answer", reason, restart_switch(node))
+        yield host_fault("the switch's ovsdb-server does not answer", reason, restart_switch(node))
     if reason := failure_of(lambda: node.switch_version):
-        yield Finding("ovs-vswitchd does not answer", reason, restart_switch(node))
+        yield host_fault("ovs-vswitchd does not answer", reason, restart_switch(node))
         return
 
     if node.is_restart_unfinished:
@@ -86,16 +87,18 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
             "a restart of the switch has been interrupted, unless ovs-ctl is still running; "
             "ovn-controller waits for its end"
         )
-        yield Finding(problem, f"external_ids:{HostIds.ovs_ctl_restores_flows} is set", start_switch(node))
+        yield host_fault(problem, f"external_ids:{HostIds.ovs_ctl_restores_flows} is set", start_switch(node))
     elif _waits_for_flows(node):
         problem = "ovs-vswitchd waits for its flows to be restored, unless it is just restarting"
-        fix = "ovs-vsctl remove Open_vSwitch . other_config flow-restore-wait"
-        yield Finding(problem, "flow-restore-wait is true", fix)
+        fix = command("ovs-vsctl", "remove", "Open_vSwitch", ".", "other_config", "flow-restore-wait")
+        yield host_fault(problem, "flow-restore-wait is true", fix)
 
     cur_cfg = partial(node.counter, SWITCH, "cur_cfg")
     if next_cfg := _missed_number(node, SWITCH, cur_cfg):
         evidence = f"cur_cfg is {cur_cfg()}, and next_cfg is {next_cfg}"
-        yield Finding("ovs-vswitchd has not applied the latest changes of its database", evidence, restart_switch(node))
+        yield host_fault(
+            "ovs-vswitchd has not applied the latest changes of its database", evidence, restart_switch(node)
+        )
 
 
 def _waits_for_flows(node: Node) -> bool:
@@ -103,7 +106,7 @@ def _waits_for_flows(node: Node) -> bool:
     return any(SwitchSettings.flow_restore_wait(row.other_config) for row in rows)
 
 
-def controller(node: Node) -> Iterator[Finding]:
+def controller(node: Node) -> Iterator[Fault]:
     """Check `ovn-controller`, and its connections to the southbound database and the integration bridge."""
     yield from _daemon_faults(node)
     yield from _unusable_flows(node)
@@ -113,24 +116,29 @@ def controller(node: Node) -> Iterator[Finding]:
             f"its protocols are {','.join(node.protocols[bridge])}, and ovn-controller needs {CONTROLLER_PROTOCOL}"
         )
         fix = vsctl("add", "Bridge", bridge, "protocols", CONTROLLER_PROTOCOL)
-        yield Finding(f"ovn-controller cannot connect to {bridge}, which refuses its OpenFlow version", evidence, fix)
+        yield host_fault(
+            f"ovn-controller cannot connect to {bridge}, which refuses its OpenFlow version", evidence, fix
+        )
 
 
-def _unusable_flows(node: Node) -> Iterator[Finding]:
+def _unusable_flows(node: Node) -> Iterator[Fault]:
     """The finding for the logical flows that ovn-controller cannot parse. Upstream's has no command that lists them."""
     from pyovn.core.management import UNUSABLE_FLOWS
 
     if lines := node.reply("ovn-controller", UNUSABLE_FLOWS).splitlines():
-        fix = (
-            f"ovn-appctl -t ovn-controller {UNUSABLE_FLOWS}  # lists them; "
-            "`pyovn problems` finds mistyped rules, else upgrade this host"
+        fix = command(
+            "ovn-appctl",
+            "-t",
+            "ovn-controller",
+            UNUSABLE_FLOWS,
+            advice="lists them; `pyovn problems` finds mistyped rules, else upgrade this host",
         )
-        yield Finding(
+        yield host_fault(
             f"ovn-controller leaves out {counted(len(lines), 'logical flow')} that it cannot parse", lines[0], fix
         )
 
 
-def _daemon_faults(node: Node) -> Iterator[Finding]:
+def _daemon_faults(node: Node) -> Iterator[Fault]:
     """The most basic fault of `ovn-controller`. It must answer, be unpaused, connect, register, and keep up."""
 
     def connection_status() -> str:
@@ -139,26 +147,26 @@ def _daemon_faults(node: Node) -> Iterator[Finding]:
     try:
         status = node.settled(connection_status, lambda status: status == "connected", RECONNECTION_S)
     except CannotCheck as error:
-        yield Finding("ovn-controller does not answer", str(error), restart("controller"))
+        yield host_fault("ovn-controller does not answer", str(error), restart("controller"))
         return
 
     if node.system.ask("ovn-controller", "debug/status").strip() == "paused":
-        fix = "ovn-appctl -t ovn-controller debug/resume"
-        yield Finding("ovn-controller is paused", "its debug/status is `paused`", fix)
+        fix = command("ovn-appctl", "-t", "ovn-controller", "debug/resume")
+        yield host_fault("ovn-controller is paused", "its debug/status is `paused`", fix)
     elif status != "connected":
         yield _connection_fault(node, status)
     elif finding := own_release(node) or _wrong_certificate(node):
         yield finding
     elif reason := _registration_failure(node):
-        fix = "ovn-ctl join  # with the corrected settings"
-        yield Symptom("ovn-controller cannot register this host as a chassis", reason, fix)
+        fix = command("ovn-ctl", "join", advice="with the corrected settings")
+        yield symptom("ovn-controller cannot register this host as a chassis", reason, fix)
     else:
         yield from _refused_rows(node, "ovn-controller")
         if not node.locks_out_controller:
             yield from _late_hosts(node, [HostIds.system_id(node.settings)], restart("controller"))
 
 
-def _connection_fault(node: Node, status: str) -> Finding:
+def _connection_fault(node: Node, status: str) -> Fault:
     """Explain why `ovn-controller` is not connected to the southbound database, by trying to connect too."""
     remote = HostIds.ovn_remote(node.settings)
     failure = failure_of(lambda: node.all_chassis)
@@ -173,68 +181,78 @@ def _connection_fault(node: Node, status: str) -> Finding:
         return finding
     if tls_fault:
         cause, fix = tls_fault
-        return Finding(f"{problem}, because {cause}", evidence, fix)
-    return Finding(problem, evidence, _REMOTE_FIX)
+        return host_fault(f"{problem}, because {cause}", evidence, fix)
+    advice = "if the address is wrong; else check the server and the network"
+    return host_fault(problem, evidence, setting_fix("", HostIds.ovn_remote, Blank("REMOTE"), advice=advice))
 
 
-def _tls_fault(files: Mapping[str, str], failure: str) -> tuple[str, str] | None:
+def _tls_fault(files: Mapping[str, str], failure: str) -> tuple[str, Fix] | None:
     """The cause and the fix, if a connection with these TLS files has failed because of a key or certificate."""
     key, certificate, authority = (files.get(option, Blank("FILE")) for option in TLS_OPTIONS)
-    replace = command("cp", Blank("NEW_CERTIFICATE"), certificate) + " && "
+    renewal = command("cp", Blank("NEW_CERTIFICATE"), certificate)
     # OpenSSL finds no certificate for a key of another algorithm.
     if re.search("key (values|type) mismatch|no certificate assigned", failure):
-        fix = replace + restart("controller", advice="one for that key; or restore the right key")
+        fix = chained(renewal, restart("controller", advice="one for that key; or restore the right key"))
         return f"the key {key} does not match the certificate {certificate}", fix
     if "must be configured to use SSL" in failure:
-        fix = with_blanks("ovs-vsctl set-ssl KEY CERTIFICATE CA_CERTIFICATE", "KEY", "CERTIFICATE", "CA_CERTIFICATE")
+        fix = vsctl("set-ssl", Blank("KEY"), Blank("CERTIFICATE"), Blank("CA_CERTIFICATE"))
         return "it lacks TLS files", fix
     if failure.startswith(UNUSABLE_TLS_FILES):
         advice = "restore the one that is missing or damaged; if the daemon runs in a container, run pyovn doctor there"
-        return "its TLS files cannot be loaded", f"{command('ls', '-l', key, certificate, authority)}  # {advice}"
+        return "its TLS files cannot be loaded", command("ls", "-l", key, certificate, authority, advice=advice)
     if re.search("certificate verify failed: certificate (has expired|is not yet valid)", failure):
         return (
             f"the server's certificate or the CA in {authority} is not valid now",
-            "date  # if that is right, renew the certificate",
+            command("date", advice="if that is right, renew the certificate"),
         )
     if "certificate verify failed" in failure:
-        append = with_blanks(f"cat SERVER_CA_CERTIFICATE >> {command(authority)} && ", "SERVER_CA_CERTIFICATE")
-        fix = append + restart("controller", advice="if the server is the right one")
+        append = command("cat", Blank("SERVER_CA_CERTIFICATE"), shell=f" >> {shlex.quote(authority)}")
+        fix = chained(append, restart("controller", advice="if the server is the right one"))
         return f"the CA file {authority} does not cover the server's certificate", fix
     if re.search(r"\balert\b.*(certificate|unknown ca|decrypt error|access denied)", failure):
-        fix = replace + restart("controller", advice="from a CA that the server trusts; also check the clocks")
+        fix = chained(renewal, restart("controller", advice="from a CA that the server trusts; also check the clocks"))
         return f"the server refuses the certificate {certificate}", fix
     return None
 
 
-def _older_cluster(node: Node, daemon: str, short: str, problem: str) -> Finding | None:
+def _older_cluster(node: Node, daemon: str, short: str, problem: str) -> Fault | None:
     """The finding for a disconnected daemon that rejects a server because it has already seen newer data."""
     if not (lines := _OLDER_DATA.findall(node.recent_log(daemon))):
         return None
-    fix = (
-        f"ovn-appctl -t {daemon} {short}-cluster-state-reset  # if you recreated the cluster; "
-        "else run pyovn doctor on its members"
+    fix = command(
+        "ovn-appctl",
+        "-t",
+        daemon,
+        f"{short}-cluster-state-reset",
+        advice="if you recreated the cluster; else run pyovn doctor on its members",
     )
-    return Finding(
+    return host_fault(
         f"{problem}, because the server has older data than it has seen before", f"its log says `{lines[-1]}`", fix
     )
 
 
-def _refused_rows(node: Node, daemon: str) -> Iterator[Finding]:
+def _refused_rows(node: Node, daemon: str) -> Iterator[Fault]:
     """The finding for the rows that a daemon cannot write. Upstream's daemons have no command that lists them."""
     # Import here, because the module loads slowly and `pyovn why` on a central node does not need it.
     from pyovn.core.management import LEFT_OUT
 
     lines = node.reply(daemon, LEFT_OUT).splitlines()
     if failure := next(filter(None, map(_WRITE_FAILURE.search, lines)), None):
-        advice = "on that database's machine; free some space there, or repair the disk"
-        fix = command("df", "-h", failure[1]) + f"  # {advice}"
-        yield Finding(f"a database cannot write the changes of {daemon} to its disk", failure.string, fix)
+        advice = "free some space there, or repair the disk"
+        fix = command("df", "-h", failure[1], host="that database's machine", advice=advice)
+        yield host_fault(f"a database cannot write the changes of {daemon} to its disk", failure.string, fix)
     elif lines:
-        fix = f"ovn-appctl -t {daemon} {LEFT_OUT}  # lists them all; correct or remove the rows that they conflict with"
-        yield Finding(f"a database refuses {counted(len(lines), 'row')} of {daemon}", lines[0], fix)
+        fix = command(
+            "ovn-appctl",
+            "-t",
+            daemon,
+            LEFT_OUT,
+            advice="lists them all; correct or remove the rows that they conflict with",
+        )
+        yield host_fault(f"a database refuses {counted(len(lines), 'row')} of {daemon}", lines[0], fix)
 
 
-def _wrong_certificate(node: Node) -> Finding | None:
+def _wrong_certificate(node: Node) -> Fault | None:
     """The finding if RBAC refuses the host's writes because its certificate is not for its `system-id`.
 
     Without RBAC, any name works.
@@ -256,8 +274,8 @@ def _wrong_certificate(node: Node) -> Finding | None:
 
     problem = f"the southbound database refuses the writes of ovn-controller, because its certificate is not for {name}"
     advice = f"with the common name {name}; or restore the system-id, if that has changed"
-    fix = command("cp", Blank("NEW_CERTIFICATE"), path) + " && " + restart("controller", advice=advice)
-    return Finding(problem, f"{path} has the common name `{common_name}`, and RBAC requires the system-id", fix)
+    fix = chained(command("cp", Blank("NEW_CERTIFICATE"), path), restart("controller", advice=advice))
+    return host_fault(problem, f"{path} has the common name `{common_name}`, and RBAC requires the system-id", fix)
 
 
 def _common_name(node: Node, certificate: str) -> str:
@@ -297,7 +315,7 @@ def _registration_failure(node: Node) -> str:
     return node.reply("ovn-controller", CHASSIS_STATUS).partition(CHASSIS_UNREGISTERED)[2]
 
 
-def all_controllers(node: Node) -> Iterator[Finding]:
+def all_controllers(node: Node) -> Iterator[Fault]:
     """Check that every other host has reported the current `nb_cfg`. The reason for a delay shows only on that host."""
     own = HostIds.system_id(node.settings) if node.is_host else ""
     others = [row.name for row in node.all_chassis if row.name != own and "is-remote" not in row.other_config]
@@ -320,7 +338,7 @@ def are_all_behind(node: Node, names: list[str]) -> bool:
     return bool(_missed_number(node, SOUTHBOUND, highest_nb_cfg))
 
 
-def _late_hosts(node: Node, names: list[str], fix: Fix) -> Iterator[Finding]:
+def _late_hosts(node: Node, names: list[str], fix: Fix) -> Iterator[Fault]:
     """The finding for those of some hosts whose `nb_cfg` stays below or above that of the southbound database."""
 
     def lowest_nb_cfg() -> float:
@@ -345,35 +363,35 @@ def _late_hosts(node: Node, names: list[str], fix: Fix) -> Iterator[Finding]:
                 yield _not_applied(node.titles(late), comparison, fix)
 
 
-def _not_applied(hosts: str, comparison: str, fix: Fix) -> Finding:
+def _not_applied(hosts: str, comparison: str, fix: Fix) -> Fault:
     problem = f"ovn-controller on {hosts} has not applied the latest changes"
-    return Symptom(problem, f"its Chassis_Private.nb_cfg is {comparison}", fix.but(host=hosts))
+    return symptom(problem, f"its Chassis_Private.nb_cfg is {comparison}", fix.but(host=hosts))
 
 
-def central_daemons(node: Node) -> Iterator[Finding]:
+def central_daemons(node: Node) -> Iterator[Fault]:
     """Check both databases and `ovn-northd`."""
     for database, short in ((NORTHBOUND, "nb"), (SOUTHBOUND, "sb")):
         if reason := failure_of(partial(node.counter, database, "nb_cfg")):
-            yield Finding(f"the database {database} does not answer", reason, restart(f"{short}_ovsdb"))
+            yield host_fault(f"the database {database} does not answer", reason, restart(f"{short}_ovsdb"))
     counter = partial(node.counter, NORTHBOUND)
     if node.expects_northd and (finding := local_northd(node)):
         yield finding
     elif wanted := _missed_number(node, NORTHBOUND, lambda: counter("sb_cfg")):
         evidence = f"NB_Global.sb_cfg is {counter('sb_cfg')}, and nb_cfg is {wanted}"
-        yield Finding("ovn-northd has not compiled the latest changes", evidence, restart("northd"))
+        yield host_fault("ovn-northd has not compiled the latest changes", evidence, restart("northd"))
     if node.relies_on_other_northd:
         evidence = "this machine is a cluster member, and has no pid file of ovn-northd"
-        yield Note(
+        yield host_note(
             "no ovn-northd runs here, so another machine must run one",
             evidence,
-            "ovn-appctl -t ovn-northd status  # on the others",
+            command("ovn-appctl", "-t", "ovn-northd", "status", host="the others"),
         )
     elif node.expects_northd:
         yield from _northd_connections(node)
         yield from _refused_rows(node, node.northd)
 
 
-def _northd_connections(node: Node) -> Iterator[Finding]:
+def _northd_connections(node: Node) -> Iterator[Fault]:
     def is_disconnected(short: str) -> bool:
         return node.reply(node.northd, f"{short}-connection-status") == "not connected"
 
@@ -387,10 +405,10 @@ def _northd_connections(node: Node) -> Iterator[Finding]:
             option = f"--ovn-northd-{short}-db=" + Blank("REMOTES")
             fix = with_its_options("restart_northd", option, advice="for a cluster, list all members")
             problem = f"ovn-northd is not connected to the {name} database"
-            yield _older_cluster(node, "ovn-northd", short, problem) or Finding(problem, evidence, fix)
+            yield _older_cluster(node, "ovn-northd", short, problem) or host_fault(problem, evidence, fix)
 
 
-def local_northd(node: Node) -> Finding | None:
+def local_northd(node: Node) -> Fault | None:
     """The fault of this machine's `ovn-northd`, if it has one."""
     try:
         status = node.system.ask(node.northd, "status")
@@ -399,23 +417,23 @@ def local_northd(node: Node) -> Finding | None:
             return None
         consequence = "unless another node runs it, changes of the northbound database have no effect"
         fix = restart("northd") if isinstance(error, NoAnswer) else command("ovn-ctl", "start_northd")
-        return Finding(f"ovn-northd does not answer; {consequence}", str(error), fix)
+        return host_fault(f"ovn-northd does not answer; {consequence}", str(error), fix)
 
     return _pause(node.northd, status) if "paused" in status else None
 
 
-def _pause(daemon: str, status: str) -> Finding:
+def _pause(daemon: str, status: str) -> Fault:
     """The finding for a paused `ovn-northd`. Of several reasons, only the first has a fix that is safe now."""
     from pyovn.core.management import pause_reasons_in
 
     reasons = pause_reasons_in(status)
     if not reasons:
-        return Finding("ovn-northd is paused", status.strip(), f"ovn-appctl -t {daemon} resume")
+        return host_fault("ovn-northd is paused", status.strip(), command("ovn-appctl", "-t", daemon, "resume"))
     first, *later = reasons
     evidence = "its status is `paused`, and it will resume by itself"
     for reason in later:
         evidence += f"; also, {reason.problem}, so the next step is: {reason.fix}"
-    return Finding(f"ovn-northd is paused, because {first.problem}", evidence, first.fix)
+    return host_fault(f"ovn-northd is paused, because {first.problem}", evidence, parse_line(first.fix))
 
 
 def free_bytes(node: Node, file: str) -> int:
@@ -423,11 +441,11 @@ def free_bytes(node: Node, file: str) -> int:
     return math.prod(map(int, node.system.run("stat", "-f", "-c", "%a %S", file).split()))
 
 
-def disk_space(node: Node) -> Iterator[Finding]:
+def disk_space(node: Node) -> Iterator[Fault]:
     """Check that the local databases have space for changes. Without it, their servers still answer."""
     for file in node.database_files:
         free = free_bytes(node, file)
         if free < MINIMUM_FREE_BYTES:
             state = "nearly full" if free else "full, so the database may refuse every change"
-            fix = command("df", "-h", file) + "  # free some space on that file system"
-            yield Finding(f"the disk of {file} is {state}", f"{free >> 10} KiB are free", fix)
+            fix = command("df", "-h", file, advice="free some space on that file system")
+            yield host_fault(f"the disk of {file} is {state}", f"{free >> 10} KiB are free", fix)

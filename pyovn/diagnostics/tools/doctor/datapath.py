@@ -7,11 +7,16 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
-from pyovn.catalogue.fix import with_blanks
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import Blank, Fix, command
 from pyovn.diagnostics.model.network.view import datapath_of
 from pyovn.diagnostics.model.network.words import nbctl, set_port
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_fault,
+    host_note,
+)
 from pyovn.diagnostics.tools.doctor.node import Node
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding, Note
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import DatapathIds
 
@@ -35,8 +40,8 @@ class Table(NamedTuple):
 
     connections: int
     limit: int
-    setting: str
-    """The command that sets the limit, without the final number."""
+    enlargement: Fix
+    """The command that doubles the limit."""
 
 
 def limited_zones(node: Node, datapath: str) -> list[Zone]:
@@ -60,29 +65,27 @@ def connection_table(node: Node, datapath: str) -> Table:
         count, limit = (
             int(node.system.ask("ovs-vswitchd", f"dpctl/ct-get-{word}", datapath)) for word in ("nconns", "maxconns")
         )
-        return Table(count, limit, "ovs-appctl dpctl/ct-set-maxconns ")
+        return Table(count, limit, command("ovs-appctl", "dpctl/ct-set-maxconns", 2 * limit))
     except CannotCheck:
         # Raise `CannotCheck` if ovs-vswitchd does not answer at all. If it only refuses these commands, read the
         # kernel's counters.
         _ = node.switch_version
         count, limit = (int(node.system.read(_NETFILTER + word)) for word in ("count", "max"))
-        return Table(count, limit, "sysctl -w net.netfilter.nf_conntrack_max=")
+        return Table(count, limit, command("sysctl", "-w", f"net.netfilter.nf_conntrack_max={2 * limit}"))
 
 
-def conntrack(node: Node) -> Iterator[Finding]:
+def conntrack(node: Node) -> Iterator[Fault]:
     """Check that no conntrack zone is near its limit, and that the conntrack table is not nearly full."""
     for datapath in node.system.ask("ovs-vswitchd", "dpctl/dump-dps").split():
         for zone in limited_zones(node, datapath):
             if zone.connections >= NEARLY_FULL * zone.limit:
                 yield _full_zone(node, datapath, zone)
-        count, limit, setting = connection_table(node, datapath)
+        count, limit, enlargement = connection_table(node, datapath)
         if limit and count >= NEARLY_FULL * limit:
-            yield Finding(
-                "the conntrack table is full", f"it has {count} of {limit} connections", f"{setting}{2 * limit}"
-            )
+            yield host_fault("the conntrack table is full", f"it has {count} of {limit} connections", enlargement)
 
 
-def _full_zone(node: Node, datapath: str, zone: Zone) -> Finding:
+def _full_zone(node: Node, datapath: str, zone: Zone) -> Fault:
     """The finding for a zone.
 
     Its limit is raised in the northbound database for a VM, and for a router that has its limit there.
@@ -92,20 +95,21 @@ def _full_zone(node: Node, datapath: str, zone: Zone) -> Finding:
     evidence = f"zone {number} has {count} of {limit} connections"
     with suppress(CannotCheck):
         if owner in node.plugged or any(row.logical_port == owner and not row.type for row in node.bound_ports):
-            return Finding(problem, evidence, set_port(owner, "options:ct-zone-limit", str(2 * limit)), owner)
+            return host_fault(problem, evidence, set_port(owner, "options:ct-zone-limit", str(2 * limit)), owner)
         for row in node.rows(sb.DatapathBinding, "tunnel_key external_ids"):
             router = datapath_of(row)
             is_limited = DatapathIds.ct_zone_limit in row.external_ids
             if router.is_router and is_limited and owner in (f"{router.name}_snat", f"{router.name}_dnat"):
-                return Finding(
+                return host_fault(
                     problem, evidence, nbctl("set", "Logical_Router", router.name, f"options:ct-zone-limit={2 * limit}")
                 )
     stored = f"ovs-vsctl set-zone-limit {datapath.partition('@')[0]} {number} {2 * limit}"
-    fix = f"ovs-appctl dpctl/ct-set-limits zone={number},limit={2 * limit}  # or, if the database has limits: {stored}"
-    return Finding(problem, evidence, fix)
+    advice = f"or, if the database has limits: {stored}"
+    fix = command("ovs-appctl", "dpctl/ct-set-limits", f"zone={number},limit={2 * limit}", advice=advice)
+    return host_fault(problem, evidence, fix)
 
 
-def slow_path(node: Node) -> Iterator[Finding]:
+def slow_path(node: Node) -> Iterator[Fault]:
     """Check that the count of packets lost in the slow path does not rise.
 
     Upstream's userspace datapath is left out. It has no queue that could overflow, and counts packets for
@@ -114,10 +118,10 @@ def slow_path(node: Node) -> Iterator[Finding]:
     is_upstream = "pyovn" not in node.switch_version
     if not is_upstream and node.reply("ovs-vswitchd", "upcall/show-compiled") == "false":
         problem = "ovs-vswitchd runs without its compiled modules, so each datapath miss costs several times as much"
-        yield Note(
+        yield host_note(
             problem,
             "ovs-appctl upcall/show-compiled prints false",
-            with_blanks("PYOVN_COMPILED=1 pipx install --force SOURCE", "SOURCE"),
+            command("PYOVN_COMPILED=1", "pipx", "install", "--force", Blank("SOURCE")),
         )
 
     def lost() -> int:
@@ -130,8 +134,8 @@ def slow_path(node: Node) -> Iterator[Finding]:
         node.system.sleep(SAMPLE_S)
     if before and (more := lost() - before) > 0:
         evidence = f"dpctl/show counted {more} more lost packets within {SAMPLE_S} s"
-        yield Finding(
+        yield host_fault(
             "the slow path is overloaded and loses packets",
             evidence,
-            with_blanks("ovs-vsctl set Interface DEVICE ingress_policing_kpkts_rate=N", "DEVICE", "N"),
+            command("ovs-vsctl", "set", "Interface", Blank("DEVICE"), "ingress_policing_kpkts_rate=" + Blank("N")),
         )

@@ -13,7 +13,7 @@ from contextlib import suppress
 from ipaddress import ip_address, ip_network
 from typing import Any, NamedTuple
 
-from pyovn.catalogue.fix import command
+from pyovn.catalogue.fix import Fix, command
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 
@@ -46,7 +46,7 @@ class Block(NamedTuple):
     """A chain that drops a datagram."""
 
     title: str
-    fix: str
+    fix: Fix
 
 
 class Unreadable(Exception):

@@ -10,25 +10,29 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import Blank, Fix, address_atom
 from pyovn.catalogue.hosts import Host
 from pyovn.core.listing import some_of
 from pyovn.core.remote import RemoteError, parse_remote
 from pyovn.diagnostics.model.network.words import command
 from pyovn.diagnostics.tools.doctor.daemons import are_all_behind
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_fault,
+)
 from pyovn.diagnostics.tools.doctor.node import RELAY, SERVERS, SOUTHBOUND, Node
 from pyovn.diagnostics.tools.doctor.redundancy import conflicting_cluster
 from pyovn.diagnostics.tools.doctor.sockets import Listener, ip_versions, is_foreign, listeners_of, loopback_sessions
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.packet.address_list import is_loopback
-from pyovn.schemas import nb
+from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import HostIds
 
-_PORT_NOTE = "  # with the port in the hosts' external_ids:ovn-remote"
+_PORT_NOTE = "with the port in the hosts' external_ids:ovn-remote"
 
 
-def southbound_listeners(node: Node) -> Iterator[Finding]:
+def southbound_listeners(node: Node) -> Iterator[Fault]:
     """Check that the southbound database listens on the network if there are other hosts, and that at least one of them
     is registered.
     """
@@ -55,14 +59,16 @@ def southbound_listeners(node: Node) -> Iterator[Finding]:
         evidence = "there are ports for VMs, and this machine is not a host"
     if evidence and targets:
         evidence = f"{evidence}; the database listens at {some_of(targets)}"
-        yield Finding(
-            "no other host is registered in the southbound database", evidence, "pyovn doctor  # on one of those hosts"
+        yield host_fault(
+            "no other host is registered in the southbound database",
+            evidence,
+            command("pyovn", "doctor", host="one of those hosts"),
         )
     elif evidence and closed:
         yield from _closed("southbound database", closed)
     elif evidence:
         evidence += "; this machine has only IPv6 addresses" if ip_versions(node) == {6} else ""
-        yield Finding(
+        yield host_fault(
             "the southbound database does not listen on the network, so other hosts cannot connect",
             evidence,
             _fix(node),
@@ -84,7 +90,7 @@ def _is_on_loopback(remote: str) -> bool:
         return False
 
 
-def relay_listeners(node: Node) -> Iterator[Finding]:
+def relay_listeners(node: Node) -> Iterator[Fault]:
     """Check that a relay with listeners on the network has opened one, unless the local host uses it through its Unix
     socket.
     """
@@ -95,10 +101,11 @@ def relay_listeners(node: Node) -> Iterator[Finding]:
         yield from _closed("relay", listeners)
 
 
-def _closed(server: str, listeners: list[Listener]) -> Iterator[Finding]:
+def _closed(server: str, listeners: list[Listener]) -> Iterator[Fault]:
     """One finding for each port, because the fixes for several listeners on a port would conflict."""
     for each in {listener.port: listener for listener in reversed(listeners)}.values():
-        yield Finding(
+        assert each.fix is not None
+        yield host_fault(
             f"the {server} does not listen at {each.target}, so hosts cannot connect there", each.failure, each.fix
         )
 
@@ -149,14 +156,36 @@ def _certified_names(node: Node) -> set[str]:
     return names
 
 
-def _fix(node: Node) -> str:
+def _fix(node: Node) -> Fix:
     files = [f"{node.ovn_directory}/{name}.pem" for name in ("central-privkey", "central-cert", "pki/switchca/cacert")]
     end = Blank("PORT") + (":[::]" if 6 in ip_versions(node) else "")
-    if not all(map(node.system.exists, files)):
-        return (
-            command("ovn-sbctl", "set-connection", "ptcp:" + end) + f"{_PORT_NOTE}; for TLS, use set-ssl and pssl:{end}"
+    has_tls = all(map(node.system.exists, files))
+    if node.rows(sb.Connection, "target"):
+        # `set-connection` would remove the listeners that local clients use.
+        columns = (
+            ("target=" + address_atom("pssl:" + end), "role=ovn-controller")
+            if has_tls
+            else ("target=" + address_atom("ptcp:" + end),)
         )
-    return (
-        command("ovn-sbctl", "set-ssl", *files, "--", "set-connection", "role=ovn-controller", "pssl:" + end)
-        + _PORT_NOTE
+        tls = ("set-ssl", *files) if has_tls else ()
+        words = (
+            "--",
+            "--id=@new",
+            "create",
+            "Connection",
+            *columns,
+            "--",
+            "add",
+            "SB_Global",
+            ".",
+            "connections",
+            "@new",
+        )
+        return command("ovn-sbctl", *tls, *words, advice=_PORT_NOTE)
+    if not has_tls:
+        return command(
+            "ovn-sbctl", "set-connection", "ptcp:" + end, advice=f"{_PORT_NOTE}; for TLS, use set-ssl and pssl:{end}"
+        )
+    return command(
+        "ovn-sbctl", "set-ssl", *files, "--", "set-connection", "role=ovn-controller", "pssl:" + end, advice=_PORT_NOTE
     )

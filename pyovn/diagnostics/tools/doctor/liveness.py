@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import command
 from pyovn.catalogue.hosts import runs_controller
 from pyovn.diagnostics.model.database.fetch import with_sessions
 from pyovn.diagnostics.model.database.sessions import Sessions
@@ -18,9 +20,12 @@ from pyovn.diagnostics.model.network.liveness import (
 )
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.tools.doctor.daemons import RECONNECTION_S, all_controllers
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_fault,
+    host_note,
+)
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.releases import mixed_releases
-from pyovn.diagnostics.tools.doctor.system import Finding, Note
 from pyovn.ovsdb.row import replace
 from pyovn.schemas.vswitch_settings import HostIds
 
@@ -31,7 +36,7 @@ _FINDINGS = {
 }
 
 
-def other_hosts(node: Node) -> Iterator[Finding]:
+def other_hosts(node: Node) -> Iterator[Fault]:
     """Check that the other hosts are alive and up to date."""
     own = HostIds.system_id(node.settings) if node.is_host else ""
     others = [host for host in node.all_chassis if host.name != own and runs_controller(host)]
@@ -40,10 +45,14 @@ def other_hosts(node: Node) -> Iterator[Finding]:
     for reason, (problem, evidence) in _FINDINGS.items():
         if names := sorted(name for name in reasons if reasons[name] == reason):
             hosts = node.titles(names)
-            yield Finding(problem.format(hosts), evidence, f"pyovn doctor  # on {hosts}")
+            yield host_fault(problem.format(hosts), evidence, command("pyovn", "doctor", host=hosts))
     if unchecked := sorted(name for name, reason in reasons.items() if not reason and not is_alive(network, name)):
         evidence = "the southbound server shows no session of theirs, and nb_cfg has not been raised lately"
-        yield Note(f"nothing shows whether these hosts are alive: {node.titles(unchecked)}", evidence, CHECK_COMMAND)
+        yield host_note(
+            f"nothing shows whether these hosts are alive: {node.titles(unchecked)}",
+            evidence,
+            command(*CHECK_COMMAND.split()),
+        )
     yield from mixed_releases(node, others)
     yield from all_controllers(node)
 

@@ -4,18 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.model.network.addresses import macs_in
 from pyovn.diagnostics.model.network.words import command
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_note,
+)
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.physical import bridge_vlan, mapped_bridges, network_of, uplinks_of
 from pyovn.diagnostics.tools.doctor.routing import is_received_here
-from pyovn.diagnostics.tools.doctor.system import Finding, Note
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
 
 
-def mac_tables(node: Node) -> Iterator[Finding]:
+def mac_tables(node: Node) -> Iterator[Fault]:
     """Check that no provider bridge has learned on its uplink the MAC address of a VM or gateway of this host.
 
     That happens if the port has moved here without a gratuitous ARP, or if another host sends from its address. The
@@ -37,7 +40,7 @@ def mac_tables(node: Node) -> Iterator[Finding]:
                         f"it has learned {format_mac(mac)} on {device}; "
                         "the port has moved, or another host sends from its address"
                     )
-                    yield Note(problem, evidence, command("ovs-appctl", "fdb/flush", bridge), port.logical_port)
+                    yield host_note(problem, evidence, command("ovs-appctl", "fdb/flush", bridge), port.logical_port)
 
 
 def _learned_on_uplinks(node: Node, bridge: str) -> dict[tuple[int, int], str]:

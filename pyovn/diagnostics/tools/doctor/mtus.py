@@ -7,15 +7,19 @@ from collections.abc import Iterator
 from functools import cache, partial
 from typing import NamedTuple
 
-from pyovn.catalogue.fix import Fix
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import Fix, chained
 from pyovn.catalogue.tunnels import small_mtu
 from pyovn.diagnostics.model.network.words import command, vsctl
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_fault,
+    host_note,
+)
 from pyovn.diagnostics.tools.doctor.guests import Guest, guests, tunneled_guests
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.physical import bridge_vlan, mapped_bridges, network_of, uplinks_of, wire_vlan
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding, Note
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.diagnostics.tools.doctor.tunnels import MAX_PEERS, overhead, tunnels, underlay_device
-from pyovn.diagnostics.tools.probe.fault import Fault
 from pyovn.schemas import sb, vswitch
 
 
@@ -42,7 +46,7 @@ class Way(NamedTuple):
         return min(self.hops).mtu - self.overhead
 
 
-def mtus(node: Node) -> Iterator[Finding]:
+def mtus(node: Node) -> Iterator[Fault]:
     """Check that the VMs' largest packets fit through the tunnels, or through the uplinks of their physical network,
     and through the devices of the other local ports of their switch.
     """
@@ -59,7 +63,7 @@ def mtus(node: Node) -> Iterator[Finding]:
         yield from _too_large(tunneled_guests(node, way.fits), way, "the tunnels")
 
 
-def _of_switches(node: Node) -> Iterator[Finding]:
+def _of_switches(node: Node) -> Iterator[Fault]:
     """The findings for a port whose device is narrower than the packets of another local port of its switch."""
     if len({row.mtu for row in node.plugged.values() if row.mtu}) < 2:
         return
@@ -79,11 +83,11 @@ def _of_switches(node: Node) -> Iterator[Finding]:
         vm = max(larger, key=lambda guest: guest.mtu)
         problem = f"packets above {interface.mtu} bytes do not fit through the device of {narrowest.logical_port}"
         evidence = f"{interface.name} has the MTU {interface.mtu}, and {vm.port} on the same switch has {vm.mtu}"
-        fix = _widening(_hops([interface])[0], vm.mtu) + "  # and on its other end, if it is a veth pair"
+        fix = _widening(_hops([interface])[0], vm.mtu).but(advice="and on its other end, if it is a veth pair")
         if narrowest.type == "localport":
-            yield Finding(problem, evidence, fix, narrowest.logical_port)
+            yield host_fault(problem, evidence, fix, narrowest.logical_port)
         else:
-            yield Note(
+            yield host_note(
                 f"{problem}, which matters only if the VMs exchange larger ones", evidence, fix, narrowest.logical_port
             )
 
@@ -97,8 +101,8 @@ def narrow_underlay(node: Node, tunnel: vswitch.Interface, size: int) -> Fault |
     if max(way.sure_mtu, narrowest.mtu) >= needed:
         return None
     problem, evidence, advice = small_mtu("the tunnels", narrowest.name, narrowest.mtu, overhead(tunnel))
-    first, *others = (_widening(hop, needed) for hop in way.hops if hop.mtu < needed)
-    return Fault(problem, evidence, first.but(shell="".join(f" && {each}" for each in others), advice=f"or {advice}"))
+    fix = chained(*(_widening(hop, needed) for hop in way.hops if hop.mtu < needed), advice=f"or {advice}")
+    return host_fault(problem, evidence, fix)
 
 
 def _ports_by_uplinks(node: Node) -> dict[tuple[str, Way], list[sb.PortBinding]]:
@@ -163,7 +167,7 @@ def _underlay(node: Node, device: str, mtu: int) -> Way:
     return Way(hops, uplinks.sure_mtu if node.integration_bridge in in_userspace else min(mtu, uplinks.sure_mtu))
 
 
-def _too_large(vms: list[Guest], way: Way, name: str) -> Iterator[Finding]:
+def _too_large(vms: list[Guest], way: Way, name: str) -> Iterator[Fault]:
     """The finding for the worst of the `vms`, whose MTUs all exceed `way.fits`.
 
     It is a note unless packets are certainly lost.
@@ -182,14 +186,14 @@ def _too_large(vms: list[Guest], way: Way, name: str) -> Iterator[Finding]:
     needed = vm.mtu + way.overhead
     if vm.reason:
         evidence += f"; {vm.port} is on a physical network, but {vm.reason}"
-    fix = " && ".join(_widening(hop, needed) for hop in way.hops if hop.mtu < needed) + f"  # or {advice}"
     if vm.router_port and is_lost(vm):
-        fix += f", or options:gateway_mtu={way.fits} on {vm.router_port}"
+        advice += f", or options:gateway_mtu={way.fits} on {vm.router_port}"
+    fix = chained(*(_widening(hop, needed) for hop in way.hops if hop.mtu < needed), advice=f"or {advice}")
     condition = vm.condition if vm.sure_mtu <= way.fits else f"they pass {narrowest.name}"
     yield (
-        Finding(problem, evidence, fix)
+        host_fault(problem, evidence, fix)
         if is_lost(vm)
-        else Note(f"{problem}, which matters only if {condition}", evidence, fix)
+        else host_note(f"{problem}, which matters only if {condition}", evidence, fix)
     )
 
 

@@ -6,11 +6,15 @@ from collections.abc import Iterator
 from contextlib import closing
 from itertools import islice
 
+from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.tools.doctor import next_hops as hops
+from pyovn.diagnostics.tools.doctor.findings import (
+    from_probe,
+)
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.physical import mapped_bridges, network_of
 from pyovn.diagnostics.tools.doctor.probe_host import NodeProbeHost
-from pyovn.diagnostics.tools.doctor.system import THIS_HOST, CannotCheck, Finding, finding_from
+from pyovn.diagnostics.tools.doctor.system import THIS_HOST, CannotCheck
 from pyovn.diagnostics.tools.probe.host import Uplink
 from pyovn.diagnostics.tools.probe.link import Link, probe_link
 from pyovn.diagnostics.tools.probe.session import Session
@@ -20,7 +24,7 @@ MAX_ROUTERS, MAX_GATEWAYS = 8, 8
 """The numbers of gateway ports whose next hops are probed, and of DHCP's gateways."""
 
 
-def next_hops(node: Node) -> Iterator[Finding]:
+def next_hops(node: Node) -> Iterator[Fault]:
     wanted = [
         hop for port, localnets in node.gateway_ports[:MAX_ROUTERS] for hop in hops.of_router(node, port, localnets)
     ]
@@ -40,7 +44,7 @@ def next_hops(node: Node) -> Iterator[Finding]:
         with closing(Session(host)) as session:
             result = probe_link(session, link)
         if result.fault:
-            yield finding_from(result.fault, port=hop.port if result.is_stale else "")
+            yield from_probe(result.fault, port=hop.port if result.is_stale else "")
         elif not result.works:
             obstacles.append(CannotCheck(f"{hop.port} has no address from which this host may ask for {hop.address}"))
         if result.fault and not result.is_stale:

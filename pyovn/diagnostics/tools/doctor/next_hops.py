@@ -7,11 +7,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import command
 from pyovn.diagnostics.model.network.addresses import PortAddress, address_towards, addresses_in, parse_address, text_of
 from pyovn.diagnostics.tools.doctor.guests import offered_routers
 from pyovn.diagnostics.tools.doctor.node import Node
-from pyovn.diagnostics.tools.probe.fault import Fault
 from pyovn.logical.constants import Constant, Format
 from pyovn.logical.uses import action_uses
 from pyovn.northd.registers import NEXT_HOP_IPV4, NEXT_HOP_IPV6
@@ -103,5 +103,5 @@ def forwarding_fault(node: Node, next_hop: str, host: str) -> Fault | None:
         advice = "this makes the host a router between its networks, so check its firewall; keep it in /etc/sysctl.d"
         fix = command("sysctl", "-w", f"{setting}=1", advice=advice)
         problem = f"{host} is the next hop {next_hop}, but does not forward packets"
-        return Fault(problem, f"{name} has that address, and {setting} is 0", fix)
+        return Fault(problem, evidence=f"{name} has that address, and {setting} is 0", remedy=(fix,))
     return None

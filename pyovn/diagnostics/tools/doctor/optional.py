@@ -7,9 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import command
 from pyovn.core.management import IPSEC_PROBLEMS
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_fault,
+)
 from pyovn.diagnostics.tools.doctor.node import Node
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding, NoAnswer
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, NoAnswer
 from pyovn.schemas.vswitch_settings import InterfaceOptions
 
 _IPSEC_OPTIONS = (InterfaceOptions.psk, InterfaceOptions.remote_cert, InterfaceOptions.remote_name)
@@ -23,7 +28,7 @@ def _has_crashed(error: CannotCheck) -> bool:
     return str(error).endswith("(No such process)")
 
 
-def interconnection(node: Node) -> Iterator[Finding]:
+def interconnection(node: Node) -> Iterator[Fault]:
     """Check that `ovn-ic` has not crashed, and does not hang."""
     try:
         node.system.ask("ovn-ic", "version")
@@ -33,10 +38,12 @@ def interconnection(node: Node) -> Iterator[Finding]:
                 "ovn-ic does not answer; unless another node runs it, this availability zone exchanges no changes "
                 "with the others"
             )
-            yield Finding(problem, str(error), "ovn-ctl restart_ic  # with the options that name its databases")
+            yield host_fault(
+                problem, str(error), command("ovn-ctl", "restart_ic", advice="with the options that name its databases")
+            )
 
 
-def ipsec(node: Node) -> Iterator[Finding]:
+def ipsec(node: Node) -> Iterator[Fault]:
     """Check that `ovs-monitor-ipsec` can configure strongSwan, if a tunnel asks for IPsec.
 
     Upstream's monitor lists no problems.
@@ -50,15 +57,21 @@ def ipsec(node: Node) -> Iterator[Finding]:
         raise
     except CannotCheck as error:
         if _has_crashed(error):
-            yield Finding(
+            yield host_fault(
                 "ovs-monitor-ipsec has crashed, so strongSwan does not follow the tunnels",
                 str(error),
-                "ovs-ctl start-ovs-ipsec",
+                command("ovs-ctl", "start-ovs-ipsec"),
             )
         return
     if failure := next((line for line in problems if "strongSwan" in line), None):
-        fix = "systemctl start strongswan  # if it runs already, its log has the reason"
-        yield Finding("strongSwan is stopped, or refuses the configuration of the tunnels", failure, fix)
+        fix = command("systemctl", "start", "strongswan", advice="if it runs already, its log has the reason")
+        yield host_fault("strongSwan is stopped, or refuses the configuration of the tunnels", failure, fix)
     if mistakes := [line for line in problems if line != failure]:
-        fix = f"ovs-appctl -t ovs-monitor-ipsec {IPSEC_PROBLEMS}  # lists them all; correct the settings that they name"
-        yield Finding("some IPsec settings are invalid", mistakes[0], fix)
+        fix = command(
+            "ovs-appctl",
+            "-t",
+            "ovs-monitor-ipsec",
+            IPSEC_PROBLEMS,
+            advice="lists them all; correct the settings that they name",
+        )
+        yield host_fault("some IPsec settings are invalid", mistakes[0], fix)

@@ -8,33 +8,34 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 
-from pyovn.catalogue.fix import Fix
+from pyovn.catalogue.fault import Fault
+from pyovn.core.value import replace
 from pyovn.diagnostics.model.clouds.cloud import Cloud
 from pyovn.diagnostics.model.clouds.known import display_name, owner_of
 from pyovn.diagnostics.model.endpoints.names import name_in_dns, names_by_address
 from pyovn.diagnostics.model.endpoints.prose import renamed, words_in
 from pyovn.diagnostics.model.network.view import ReadNetwork, datapath_of
 from pyovn.diagnostics.tools.doctor.node import Node
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.schemas import nb, sb
 
 
-def with_owners_fix(node: Node, finding: Finding) -> Finding:
+def with_owners_fix(node: Node, finding: Fault) -> Fault:
     direct = finding.fix
-    if not isinstance(direct, Fix) or not direct.details.is_northbound or (cloud := _cloud(node, finding.port)) is None:
+    if direct is None or not direct.details.is_northbound or (cloud := _cloud(node, finding.port)) is None:
         return finding
     subject = cloud.describe(nb.LogicalSwitchPort, finding.port, {}) if finding.port else ""
-    return finding._replace(
-        fix=cloud.fix_line(ReadNetwork(node.fetch_of(nb.SCHEMA), node.fetch_of(sb.SCHEMA)), direct, subject)
+    return finding.with_fix(
+        cloud.fix_in_one_line(ReadNetwork(node.fetch_of(nb.SCHEMA), node.fetch_of(sb.SCHEMA)), direct, subject)
     )
 
 
-def with_readable_names(node: Node, findings: Sequence[Finding]) -> list[Finding]:
+def with_readable_names(node: Node, findings: Sequence[Fault]) -> list[Fault]:
     """Replace the ids of a cloud's ports in each finding's first line. A host may have only the southbound database."""
     names = {}
     with suppress(CannotCheck):
-        names = _names_of_ports(node, words_in(each.problem for each in findings))
-    return [each._replace(problem=renamed(each.problem, names)) for each in findings]
+        names = _names_of_ports(node, words_in(each.sentence for each in findings))
+    return [replace(each, sentence=renamed(each.sentence, names)) for each in findings]
 
 
 def _names_of_ports(node: Node, words: Collection[str]) -> dict[str, str]:

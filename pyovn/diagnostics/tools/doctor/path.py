@@ -8,16 +8,15 @@ from enum import Flag, auto
 from functools import partial
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.catalogue.fix import Fix, labelled
+from pyovn.catalogue.fault import Fate, Fault, Row
+from pyovn.catalogue.fix import labelled
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.result import Answer, Hop
 from pyovn.diagnostics.engine.explain.verdict import judged
 from pyovn.diagnostics.tools.doctor.daemons import local_northd
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.services import with_own_service
-from pyovn.diagnostics.tools.doctor.symptoms import Symptom
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
 
@@ -83,7 +82,7 @@ class LocalFault(NamedTuple):
 
     host: str
     check: LocalCheck
-    finding: Finding
+    finding: Fault
     subports: Collection[str] = ()
     """The logical ports that use the device of the finding's port, and so share its fault."""
     peer: str = ""
@@ -174,18 +173,18 @@ def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
         if fault not in relevant and (_breaks_tunnel(answer, fault) or _is_unclaimed(answer, fault))
     ]
     # Without ovn-northd, the hosts still forward as the southbound database says.
-    notes = (f"{fault.finding.problem}: {labelled(fault.finding.fix)}" for fault in relevant if not fault.host)
-    on_host = sorted((fault for fault in relevant if fault.host), key=lambda fault: isinstance(fault.finding, Symptom))
+    notes = (f"{fault.finding.sentence}: {labelled(fault.finding.fix)}" for fault in relevant if not fault.host)
+    on_host = sorted((fault for fault in relevant if fault.host), key=lambda fault: fault.finding.is_symptom)
     found = judged(replace(answer, notes=(*answer.notes, *notes)), _as_evidence(on_host))
     if on_host and (answer.reached or _is_tunnel_down(answer) or _is_unclaimed(answer, on_host[0])):
         # The databases show at most that this host is silent, and its own checks show why.
-        return replace(found, row=Row("Chassis", on_host[0].host, ""), remedy=(on_host[0].finding.fix,), leads=None)
+        return replace(found, row=Row("Chassis", on_host[0].host, ""), remedy=on_host[0].finding.remedy, leads=None)
     return found
 
 
 def _is_tunnel_down(answer: Answer) -> bool:
     """Whether an answer blames a host's tunnels, without knowing a setting that is wrong."""
-    is_known = any(isinstance(each, Fix) and each.words[0] == "ovs-vsctl" for each in answer.remedy)
+    is_known = any(each.program == "ovs-vsctl" for each in answer.remedy)
     return answer.row is not None and (answer.row.table, answer.row.column) == ("Chassis", "encaps") and not is_known
 
 
@@ -203,16 +202,16 @@ def _breaks_tunnel(answer: Answer, fault: LocalFault) -> bool:
     return is_own and _is_tunnel_down(answer) and any(hop.host == fault.host for hop in (*answer.way, *answer.back))
 
 
-def _as_evidence(faults: list[LocalFault]) -> Iterator[Evidence]:
+def _as_evidence(faults: list[LocalFault]) -> Iterator[Fault]:
     """The evidence of a host's faults, of which the causes come first.
 
     If a symptom misleads, so does the first cause.
     """
-    symptom_misleads = any(fault.check.misleads and isinstance(fault.finding, Symptom) for fault in faults)
+    symptom_misleads = any(fault.check.misleads and fault.finding.is_symptom for fault in faults)
     for fault in faults:
         misleads = fault.check.misleads or (symptom_misleads and fault.check.explains_no)
-        sentence = f"on {fault.host}, {fault.finding.problem}: {labelled(fault.finding.fix)}"
-        yield Evidence(sentence, fate=Fate.UNKNOWN if misleads else Fate.AT_RISK)
+        sentence = f"on {fault.host}, {fault.finding.sentence}: {labelled(fault.finding.fix)}"
+        yield Fault(sentence, fate=Fate.UNKNOWN if misleads else Fate.AT_RISK)
 
 
 def _is_on_path(answer: Answer, fault: LocalFault) -> bool:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Collection, Iterator
 
-from pyovn.catalogue.fix import Blank, joined, with_blanks
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import Blank, Fix, chained, joined
 from pyovn.catalogue.hosts import as_similar_name, mapping_fix, missing_bridge, unmapped
 from pyovn.core.listing import counted, some_of
 from pyovn.core.management import COMPARE_FLOWS, COMPARISON_S, FLOW_DIFFERENCES
@@ -14,18 +15,16 @@ from pyovn.diagnostics.engine.reach.walk import RESIDENT
 from pyovn.diagnostics.model.network.addresses import addresses_in, parse_address
 from pyovn.diagnostics.model.network.words import command, nearest, vsctl
 from pyovn.diagnostics.tools.doctor import next_hops
+from pyovn.diagnostics.tools.doctor.findings import (
+    from_catalogue,
+    from_probe,
+    host_fault,
+    host_note,
+)
 from pyovn.diagnostics.tools.doctor.node import CONTROLLER_PROTOCOL, Node
 from pyovn.diagnostics.tools.doctor.routing import bridged_redirects, floating_ips, routed_switches
 from pyovn.diagnostics.tools.doctor.services import restart
-from pyovn.diagnostics.tools.doctor.system import (
-    THIS_HOST,
-    CannotCheck,
-    Finding,
-    NoAnswer,
-    Note,
-    finding_from,
-    finding_of,
-)
+from pyovn.diagnostics.tools.doctor.system import THIS_HOST, CannotCheck, NoAnswer
 from pyovn.diagnostics.tools.doctor.tunnels import tunnels
 from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.packet.address import format_mac, parse_mac
@@ -87,7 +86,7 @@ def has_address(node: Node, bridge: str) -> bool:
     return any(info["scope"] == "global" for info in node.devices.get(bridge, {}).get("addr_info", ()))
 
 
-def uplinks(node: Node, *, with_underlay: bool = True) -> Iterator[Finding]:
+def uplinks(node: Node, *, with_underlay: bool = True) -> Iterator[Fault]:
     """Check that each mapped bridge exists and has a live uplink that carries the VLANs in use.
 
     A bridge with an IP address needs no uplink for untagged frames if the host forwards them. Also check the link that
@@ -101,17 +100,17 @@ def uplinks(node: Node, *, with_underlay: bool = True) -> Iterator[Finding]:
     yield from _dropped_vlans(node)
 
 
-def _not_forwarding(node: Node) -> Iterator[Finding]:
+def _not_forwarding(node: Node) -> Iterator[Fault]:
     """The findings if this host is the next hop of its own routers or VMs, and does not forward."""
     if not any(has_address(node, bridge) for bridge in mapped_bridges(node).values()):
         return
     of_routers = (hop for port, localnets in node.gateway_ports for hop in next_hops.of_router(node, port, localnets))
     for address in sorted({str(hop.address) for hop in (*of_routers, *next_hops.of_vms(node))}):
         if fault := next_hops.forwarding_fault(node, address, THIS_HOST):
-            yield finding_from(fault)
+            yield from_probe(fault)
 
 
-def _addresses_on_uplinks(node: Node) -> Iterator[Finding]:
+def _addresses_on_uplinks(node: Node) -> Iterator[Fault]:
     """The findings for addresses that a card has kept when it joined a provider bridge, which takes all its frames.
 
     The userspace datapath only reads copies of them.
@@ -136,11 +135,10 @@ def _addresses_on_uplinks(node: Node) -> Iterator[Finding]:
                     command("ip", "link", "set", bridge, "up"),
                 )
                 advice = f"then add the routes of {row.name} to {bridge}, and change the host's network configuration"
-                shell = "".join(f" && {each}" for each in further)
-                yield Finding(
+                yield host_fault(
                     problem,
                     evidence,
-                    command("ip", "address", "del", address, "dev", row.name, shell=shell, advice=advice),
+                    chained(command("ip", "address", "del", address, "dev", row.name), *further, advice=advice),
                 )
 
 
@@ -154,7 +152,7 @@ def _global_addresses(node: Node, device: str) -> list[str]:
     ]
 
 
-def _dropped_vlans(node: Node) -> Iterator[Finding]:
+def _dropped_vlans(node: Node) -> Iterator[Fault]:
     mapped = {
         network: bridge
         for network, bridge in mapped_bridges(node).items()
@@ -187,10 +185,10 @@ def _dropped_vlans(node: Node) -> Iterator[Finding]:
             else vsctl("add", "Port", port.name, "trunks", str(vlan))
         )
         problem = f"the uplink of the bridge {bridge} does not carry {f'VLAN {vlan}' if vlan else 'untagged frames'}"
-        yield Finding(problem, f"{port.name} has {setting}, and this host needs that network: {reason}", fix)
+        yield host_fault(problem, f"{port.name} has {setting}, and this host needs that network: {reason}", fix)
 
 
-def _missing_uplinks(node: Node) -> Iterator[Finding]:
+def _missing_uplinks(node: Node) -> Iterator[Fault]:
     for network, bridge in mapped_bridges(node).items():
         if bridge not in node.bridges:
             fault = missing_bridge(node.configured, network)
@@ -200,26 +198,25 @@ def _missing_uplinks(node: Node) -> Iterator[Finding]:
                     fault,
                     remedy=(mapping_fix("", mapped_bridges(node) | {network: as_similar_name(meant[0], "BRIDGE")}),),
                 )
-            yield finding_of(fault, f"the bridges are {some_of(sorted(node.bridges))}")
+            yield from_catalogue(fault, f"the bridges are {some_of(sorted(node.bridges))}")
             continue
         findings = list(_down_uplinks(node, bridge))
         if not uplinks_of(node, bridge) and not has_address(node, bridge):
             evidence = f"its interfaces are {some_of(sorted(row.name for row in node.bridges[bridge]))}"
             findings = [
-                Finding(
+                host_fault(
                     f"the bridge {bridge} has no uplink to the physical network {network}",
                     evidence,
                     _add_uplink(node, bridge),
                 )
             ]
         for finding in findings:
-            note = Note(
-                f"{finding.problem}, but this host does not need that network now", finding.evidence, finding.fix
-            )
+            sentence = f"{finding.sentence}, but this host does not need that network now"
+            note = replace(finding, sentence=sentence, is_warning=True)
             yield finding if _may_need(node, network, bridge) else note
 
 
-def _add_uplink(node: Node, bridge: str) -> str:
+def _add_uplink(node: Node, bridge: str) -> Fix:
     """The command that gives a bridge an uplink.
 
     It names a device only if the host has exactly one spare network card with a link.
@@ -234,9 +231,11 @@ def _add_uplink(node: Node, bridge: str) -> str:
             spare.append(name)
     if len(spare) != 1:
         return vsctl("add-port", bridge, Blank("DEVICE"))
-    return (
-        vsctl("add-port", bridge, spare[0])
-        + "  # the only unused network card with a link; check that it is on that network"
+    return vsctl(
+        "add-port",
+        bridge,
+        spare[0],
+        advice="the only unused network card with a link; check that it is on that network",
     )
 
 
@@ -270,23 +269,25 @@ def has_live_uplink(node: Node, bridge: str) -> bool:
     return not any(_down_uplinks(node, bridge)) if uplinks_of(node, bridge) else has_address(node, bridge)
 
 
-def _down_uplinks(node: Node, bridge: str) -> Iterator[Finding]:
+def _down_uplinks(node: Node, bridge: str) -> Iterator[Fault]:
     links = uplinks_of(node, bridge)
     if links and all(row.error or row.link_state == "down" for row in links):
         yield _down(node, f"the uplink of the bridge {bridge} is down", links[0].name, links[0].error)
 
 
-def _down(node: Node, problem: str, device: str, error: str | None = None) -> Finding:
+def _down(node: Node, problem: str, device: str, error: str | None = None) -> Fault:
     if "UP" in node.devices.get(device, {}).get("flags", ()) and not error:
-        return Finding(
+        return host_fault(
             problem,
             f"{device} has no carrier",
-            command("ethtool", device) + "  # and check its cable and the physical switch",
+            command("ethtool", device, advice="and check its cable and the physical switch"),
         )
-    return Finding(problem, error or f"the link_state of {device} is down", command("ip", "link", "set", device, "up"))
+    return host_fault(
+        problem, error or f"the link_state of {device} is down", command("ip", "link", "set", device, "up")
+    )
 
 
-def down_underlay(node: Node, *, skipped: Collection[str] = ()) -> Iterator[Finding]:
+def down_underlay(node: Node, *, skipped: Collection[str] = ()) -> Iterator[Fault]:
     """The finding if the device with a tunnel endpoint is down, or is a bridge whose uplinks are, unless that bridge is
     `skipped`.
     """
@@ -308,7 +309,7 @@ def underlay_addresses(node: Node) -> Iterator[tuple[str, str]]:
             )
 
 
-def flows(node: Node, *, with_comparison: bool = True) -> Iterator[Finding]:
+def flows(node: Node, *, with_comparison: bool = True) -> Iterator[Fault]:
     """Check that the integration bridge and the provider bridges have OpenFlow flows.
 
     With pyovn's `ovn-controller`, also check that the integration bridge has exactly the flows of that daemon.
@@ -318,30 +319,37 @@ def flows(node: Node, *, with_comparison: bool = True) -> Iterator[Finding]:
         output = node.system.run(*node.ofctl(bridge), "dump-aggregate", bridge, "table=0")
         is_provider = bridge != node.integration_bridge
         if "flow_count=0" in output.split() and (is_provider or (node.plugged and not node.locks_out_controller)):
-            add_flow = (
-                command(*node.ofctl(bridge), "add-flow", bridge, "priority=0,actions=NORMAL")
-                + "  # unless a controller manages it"
+            add_flow = command(
+                *node.ofctl(bridge),
+                "add-flow",
+                bridge,
+                "priority=0,actions=NORMAL",
+                advice="unless a controller manages it",
             )
             fix = add_flow if is_provider else restart("controller")
-            yield Finding(f"the bridge {bridge} has no flows, so it drops all packets", "its table 0 is empty", fix)
+            yield host_fault(f"the bridge {bridge} has no flows, so it drops all packets", "its table 0 is empty", fix)
         elif with_comparison and not is_provider:
             yield from _different_flows(node, bridge)
         elif "flow_count=1" in output.split() and is_provider:
             for port in _sharing_mac(node, bridge):
                 problem = f"the bridge {bridge} lacks the flows that divide packets between the host and {port}"
                 evidence = "both have the same MAC address, and table 0 has only one flow"
-                yield Finding(
+                yield host_fault(
                     problem,
                     evidence,
-                    with_blanks(
-                        "kubectl -n NAMESPACE delete pod OVNKUBE_NODE_POD  # or restart what manages the bridge",
-                        "NAMESPACE",
-                        "OVNKUBE_NODE_POD",
+                    command(
+                        "kubectl",
+                        "-n",
+                        Blank("NAMESPACE"),
+                        "delete",
+                        "pod",
+                        Blank("OVNKUBE_NODE_POD"),
+                        advice="or restart what manages the bridge",
                     ),
                 )
 
 
-def _different_flows(node: Node, bridge: str) -> Iterator[Finding]:
+def _different_flows(node: Node, bridge: str) -> Iterator[Fault]:
     try:
         node.system.ask("ovn-controller", COMPARE_FLOWS)
     except NoAnswer:
@@ -356,22 +364,34 @@ def _different_flows(node: Node, bridge: str) -> Iterator[Finding]:
         raise CannotCheck("ovn-controller has not finished comparing the flows")
     if "error" in (result := json.loads(reply)):
         raise CannotCheck(result["error"])
-    fix = "ovn-appctl -t ovn-controller recompute  # if the switch refuses the flows, the daemon's log has the reason"
+    fix = command(
+        "ovn-appctl",
+        "-t",
+        "ovn-controller",
+        "recompute",
+        advice="if the switch refuses the flows, the daemon's log has the reason",
+    )
     if some := result.get("missing"):
-        yield Finding(
+        yield host_fault(
             f"{bridge} lacks {counted(some['count'], 'flow')} of ovn-controller",
             f"the first is `{some['expected']}`",
             fix,
         )
     if some := result.get("modified"):
         evidence = f"the first is `{some['found']}`, and should be `{some['expected']}`"
-        yield Finding(f"{bridge} has {counted(some['count'], 'modified flow')}", evidence, fix)
+        yield host_fault(f"{bridge} has {counted(some['count'], 'modified flow')}", evidence, fix)
     if some := result.get("added"):
-        fix = (
-            command("ovs-ofctl", "-O", CONTROLLER_PROTOCOL, "--strict", "del-flows", bridge, some["match"])
-            + "  # unless it is wanted"
+        fix = command(
+            "ovs-ofctl",
+            "-O",
+            CONTROLLER_PROTOCOL,
+            "--strict",
+            "del-flows",
+            bridge,
+            some["match"],
+            advice="unless it is wanted",
         )
-        yield Note(
+        yield host_note(
             f"{bridge} has {counted(some['count'], 'flow')} of another program", f"the first is `{some['found']}`", fix
         )
 
@@ -385,7 +405,7 @@ def _sharing_mac(node: Node, bridge: str) -> Iterator[str]:
             yield row.logical_port
 
 
-def mappings(node: Node) -> Iterator[Finding]:
+def mappings(node: Node) -> Iterator[Fault]:
     """Check that the host has a bridge for each physical network that its gateways, floating IPs and VMs need, and a
     MAC address where its routers need one. Of a switch with several localnet ports, it needs only one network.
     """
@@ -396,11 +416,11 @@ def mappings(node: Node) -> Iterator[Finding]:
         unused = sorted(mapped.keys() - {network_of(row) for rows in node.localnets.values() for row in rows})
         if frozenset(ports) not in reported and (fault := unmapped(node.configured, ports, node.all_chassis, unused)):
             reported.add(frozenset(ports))
-            yield finding_of(fault, reason)
+            yield from_catalogue(fault, reason)
     yield from _missing_chassis_macs(node)
 
 
-def _missing_chassis_macs(node: Node) -> Iterator[Finding]:
+def _missing_chassis_macs(node: Node) -> Iterator[Fault]:
     """Without a MAC address of its own, a host sends from a router's, which the physical network should know only at
     the gateway.
     """
@@ -420,19 +440,17 @@ def _missing_chassis_macs(node: Node) -> Iterator[Finding]:
     for network, reason in missing.items():
         # The bridge has learned the router's address from those frames, and would keep dropping the ones that are sent
         # to it.
-        fix = (
-            f"{setting} && {command('ovs-appctl', 'fdb/flush', mapped_bridges(node)[network])}  "
-            "# with an unused unicast address"
-        )
+        flush = command("ovs-appctl", "fdb/flush", mapped_bridges(node)[network])
+        fix = chained(setting, flush, advice="with an unused unicast address")
         evidence = (
             f"{reason}; a learning switch then sends the frames for the router's MAC address to this host, and not "
             "to the gateway"
         )
-        yield Finding(f"this host has no MAC address of its own on the physical network {network}", evidence, fix)
+        yield host_fault(f"this host has no MAC address of its own on the physical network {network}", evidence, fix)
     yield from _moving_macs(node, macs, missing)
 
 
-def _moving_macs(node: Node, macs: dict[str, str], reported: Collection[str]) -> Iterator[Note]:
+def _moving_macs(node: Node, macs: dict[str, str], reported: Collection[str]) -> Iterator[Fault]:
     """Notes for the physical networks to which this host routes from a MAC address that other hosts use too.
 
     `macs` has its own.
@@ -450,12 +468,15 @@ def _moving_macs(node: Node, macs: dict[str, str], reported: Collection[str]) ->
     reasons = {switches[link.side.datapath]: reason for link, reason in routed if not link.receiver}
     for network, reason in reasons.items():
         wanted = joined(",", (f"{each}:" + mac for each, mac in (macs | {network: Blank("MAC")}).items()))
-        fix = (
-            vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-chassis-mac-mappings=" + wanted)
-            + "  # with an unused unicast address"
+        fix = vsctl(
+            "set",
+            "Open_vSwitch",
+            ".",
+            "external_ids:ovn-chassis-mac-mappings=" + wanted,
+            advice="with an unused unicast address",
         )
         evidence = f"{reason}; physical switches then see one address move between ports, and some block it"
-        yield Note(f"{shared[network]} on the physical network {network}", evidence, fix)
+        yield host_note(f"{shared[network]} on the physical network {network}", evidence, fix)
 
 
 def _mapped_switches(node: Node) -> dict[str, str]:
@@ -493,7 +514,7 @@ def _needed_localnets(
     )
 
 
-def mac_bindings(node: Node) -> Iterator[Finding]:
+def mac_bindings(node: Node) -> Iterator[Fault]:
     """Check that routers have the right MAC addresses for the floating IPs and VMs of their physical networks."""
     switches = (
         node.localnets
@@ -515,7 +536,9 @@ def mac_bindings(node: Node) -> Iterator[Finding]:
                 yield stale(learned, f"the southbound database gives that address to {format_mac(min(macs))}")
 
 
-def stale(binding: sb.MACBinding, evidence: str) -> Finding:
+def stale(binding: sb.MACBinding, evidence: str) -> Fault:
     """The finding for a MAC binding with a wrong address."""
     problem = f"the MAC binding of {binding.logical_port} for {binding.ip} is stale: it has {binding.mac}"
-    return Finding(problem, evidence, f"ovn-sbctl destroy MAC_Binding {binding.uuid}", binding.logical_port)
+    return host_fault(
+        problem, evidence, command("ovn-sbctl", "destroy", "MAC_Binding", binding.uuid), binding.logical_port
+    )

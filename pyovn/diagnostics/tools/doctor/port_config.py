@@ -5,10 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.model.network.words import command
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_fault,
+)
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.physical import mapped_bridges, underlay_addresses, uplinks_of
-from pyovn.diagnostics.tools.doctor.system import Finding
 from pyovn.diagnostics.tools.doctor.tunnel_faults import UDP_PORTS
 from pyovn.openflow.ports import LOCAL
 from pyovn.schemas import vswitch
@@ -21,7 +24,7 @@ on purpose.
 _PORT = re.compile(r"^ *(\d+|LOCAL)\(.*\n +config: +(.*)", re.MULTILINE)
 
 
-def dropping_ports(node: Node) -> Iterator[Finding]:
+def dropping_ports(node: Node) -> Iterator[Fault]:
     """Check that the OpenFlow ports of VMs, tunnels and physical networks send and receive packets."""
     _ = node.switch_version
     underlay = {name for name, _ in underlay_addresses(node)}
@@ -64,10 +67,10 @@ def _needed(node: Node, bridge: str, dropping: set[int]) -> list[vswitch.Interfa
     return to_ovn + [row for row in live if is_cut_off or len(node.port_of[row.name].interfaces) > 1]
 
 
-def _dropping(node: Node, bridge: str, interface: vswitch.Interface, action: str) -> Finding:
+def _dropping(node: Node, bridge: str, interface: vswitch.Interface, action: str) -> Fault:
     number = interface.ofport
     port = InterfaceIds.iface_id(interface.external_ids)
     problem = f"{bridge} drops all packets {'to' if action == 'forward' else 'from'} {interface.name}"
     # Use the number, because OpenFlow truncates names. Upstream's `mod-port` finds the local port only by its name.
     fix = command(*node.ofctl(bridge), "mod-port", bridge, bridge if number == LOCAL else number, action)
-    return Finding(problem, f"its OpenFlow port has the setting no-{action}", fix, port)
+    return host_fault(problem, f"its OpenFlow port has the setting no-{action}", fix, port)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from pyovn.catalogue.fix import Blank, Guess, northbound_changes, with_blanks
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import Blank, Guess, northbound_changes
 from pyovn.catalogue.placement import changed_hostname
 from pyovn.catalogue.ports import (
     Port,
@@ -18,13 +19,19 @@ from pyovn.catalogue.ports import (
     wrong_version,
 )
 from pyovn.core.listing import some_of
+from pyovn.core.value import replace
 from pyovn.diagnostics.model.clouds.known import is_left_plugged
 from pyovn.diagnostics.model.network.addresses import addresses_in, macs_in
 from pyovn.diagnostics.model.network.words import command, nearest, vsctl
+from pyovn.diagnostics.tools.doctor.findings import (
+    from_catalogue,
+    host_fault,
+    host_note,
+    symptom,
+)
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.services import restart
-from pyovn.diagnostics.tools.doctor.symptoms import Symptom
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Device, Finding, Note, finding_of
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Device
 from pyovn.logical.hosts import listed
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas import sb, vswitch
@@ -40,39 +47,48 @@ def lacks_carrier(interface: vswitch.Interface) -> bool:
     return interface.link_state == "down" and interface.type != "internal"
 
 
-def devices(node: Node) -> Iterator[Finding]:
+def devices(node: Node) -> Iterator[Fault]:
     """Check that the device of each VM exists, is up, is on the integration bridge, and has its port's MAC address."""
     for port, row in node.plugged.items():
         name = row.name
         if error := row.error:
-            fix = vsctl("del-port", name) + "  # if its VM is gone"
+            fix = vsctl("del-port", name, advice="if its VM is gone")
             if is_left_plugged(row.external_ids) and row.type in ("", "system") and name not in node.devices:
-                yield Note(
+                yield host_note(
                     f"the device {name} of {port} is missing, which is normal if its instance is shut off",
                     error,
                     fix,
                     port,
                 )
             else:
-                yield Finding(f"the device {name} of {port} cannot be used", error, fix, port)
+                yield host_fault(f"the device {name} of {port} cannot be used", error, fix, port)
         elif _is_down(node, row):
-            yield Finding(
+            yield host_fault(
                 f"the device {name} of {port} is down",
                 "it lacks the flag UP",
                 command("ip", "link", "set", name, "up"),
                 port,
             )
         elif lacks_carrier(row):
-            fix = with_blanks("ip link set DEVICE up  # in the VM or container", "DEVICE")
-            yield Finding(f"the device {name} of {port} is down", "it has no carrier", fix, port)
+            fix = command(
+                "ip",
+                "link",
+                "set",
+                Blank("DEVICE"),
+                "up",
+                host="the VM or container",
+                is_host_implied=True,
+                advice="in the VM or container",
+            )
+            yield host_fault(f"the device {name} of {port} is down", "it has no carrier", fix, port)
     usable: dict[str, list[str]] = {}
     for row in node.bridges.get(node.integration_bridge, ()):
         if not row.error:
             usable.setdefault(InterfaceIds.iface_id(row.external_ids), []).append(row.name)
     for port, names in usable.items():
         if port and len(names) > 1:
-            fix = with_blanks("ovs-vsctl del-port DEVICE  # the one that the VM does not use", "DEVICE")
-            yield Finding(
+            fix = vsctl("del-port", Blank("DEVICE"), advice="the one that the VM does not use")
+            yield host_fault(
                 f"{some_of(sorted(names))} have the iface-id {port}",
                 "only one of them gets the port's packets",
                 fix,
@@ -83,7 +99,7 @@ def devices(node: Node) -> Iterator[Finding]:
             if (port := InterfaceIds.iface_id(row.external_ids)) and port not in node.plugged:
                 _, *naming = interface_fix(row.name, {InterfaceIds.iface_id: port}).words
                 fix = vsctl("del-port", row.name, "--", "add-port", node.integration_bridge, row.name, "--", *naming)
-                yield Finding(
+                yield host_fault(
                     f"the device {row.name} of {port} is not on {node.integration_bridge}",
                     f"it is on {bridge}",
                     fix,
@@ -92,7 +108,7 @@ def devices(node: Node) -> Iterator[Finding]:
     yield from _wrong_macs(node)
 
 
-def _wrong_macs(node: Node) -> Iterator[Finding]:
+def _wrong_macs(node: Node) -> Iterator[Fault]:
     """Findings for VMs whose MAC address is in neither the `addresses` nor the `port_security` of their port."""
     for row in node.rows(sb.PortBinding, "logical_port type mac port_security", "logical_port", node.plugged):
         port = row.logical_port
@@ -102,11 +118,11 @@ def _wrong_macs(node: Node) -> Iterator[Finding]:
         mac, evidence = _mac_of_vm(node, node.plugged[port], entries)
         fault = wrong_mac(Port(port, {}), entries, row.port_security, mac)
         if fault and (owner := port_with_mac(node.unbound_ports, mac)):
-            yield finding_of(foreign_interface(port, node.plugged[port].name, owner), evidence, port)
+            yield from_catalogue(foreign_interface(port, node.plugged[port].name, owner), evidence, port)
         elif fault:
             other_way = f"or give the VM {format_mac(macs_in(entries)[0])}"
             (fix,) = northbound_changes(fault.remedy)
-            yield Finding(fault.sentence, evidence, fix.but(advice=other_way, notes=(other_way,)), port)
+            yield host_fault(fault.sentence, evidence, fix.but(advice=other_way, notes=(other_way,)), port)
 
 
 def _mac_of_vm(node: Node, interface: vswitch.Interface, entries: tuple[str, ...]) -> tuple[int | None, str]:
@@ -138,7 +154,7 @@ def _is_down(node: Node, interface: vswitch.Interface) -> bool:
     )
 
 
-def bindings(node: Node) -> Iterator[Finding]:
+def bindings(node: Node) -> Iterator[Fault]:
     """Check that each `iface-id` names a logical port that this host has bound."""
     rows = {row.logical_port: row for row in node.bindings("logical_port", node.plugged)}
     requests = Counter(name for row in rows.values() for name in listed(PortOptions.requested_chassis(row.options)))
@@ -150,7 +166,7 @@ def bindings(node: Node) -> Iterator[Finding]:
             and fault.row.uuid == node.chassis.uuid
         ):
             former_names.add(name)
-            yield finding_of(fault, f"their devices are here, and their requested-chassis is {name}")
+            yield from_catalogue(fault, f"their devices are here, and their requested-chassis is {name}")
     for port, interface in node.plugged.items():
         row = rows.get(port)
         if interface.error or (row and PortOptions.requested_chassis(row.options) in former_names):
@@ -163,28 +179,28 @@ def bindings(node: Node) -> Iterator[Finding]:
     yield from _misplaced_subports(node)
 
 
-def _misplaced_subports(node: Node) -> Iterator[Finding]:
+def _misplaced_subports(node: Node) -> Iterator[Fault]:
     """Findings for unbound nested ports that request another host than the one that has their parent."""
     parents = {row.logical_port for row in node.bound_ports if not row.additional_chassis}
     if parents:
         for row in node.unbound_ports:
             if row.parent_port in parents and (finding := _requested_elsewhere(node, row)):
-                yield finding._replace(port=row.logical_port)
+                yield replace(finding, port=row.logical_port)
 
 
-def _requested_elsewhere(node: Node, row: sb.PortBinding) -> Finding | None:
+def _requested_elsewhere(node: Node, row: sb.PortBinding) -> Fault | None:
     """The finding if a port's `requested-chassis` excludes this host."""
     ours = node.chassis
     port = Port(row.logical_port, row.options, holder=row.chassis or "")
     fault = requested_elsewhere(port, ours, node.all_chassis, row.parent_port or "")
     return (
-        finding_of(fault, f"this host has the system-id {ours.name} and the hostname {ours.hostname}")
+        from_catalogue(fault, f"this host has the system-id {ours.name} and the hostname {ours.hostname}")
         if fault
         else None
     )
 
 
-def _unnamed_devices(node: Node) -> Iterator[Finding]:
+def _unnamed_devices(node: Node) -> Iterator[Fault]:
     """Findings for devices that have no `iface-id` but have the MAC address or name of an unbound port.
 
     Other devices without an `iface-id` are ignored: they may serve mirrors or scripts.
@@ -201,21 +217,26 @@ def _unnamed_devices(node: Node) -> Iterator[Finding]:
         for mac in macs.keys() & {text.partition(" ")[0].lower() for text in row.mac}:
             signs[macs[mac]] = f"the attached-mac of {macs[mac]} is that of the port"
         for device, evidence in signs.items():
-            yield finding_of(unplugged(Port(row.logical_port, row.options), device), evidence, row.logical_port)
+            yield from_catalogue(unplugged(Port(row.logical_port, row.options), device), evidence, row.logical_port)
 
 
-def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Finding:
+def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Fault:
     device = interface.name
     container, network = (interface.external_ids.get(key) for key in ("cni-container", "cni-network"))
     if container and network:
-        fix = (
-            command("podman", "restart", container)
-            + "  # or restart it with its own runtime; the CNI plugin then creates a port"
+        fix = command(
+            "podman",
+            "restart",
+            container,
+            advice="or restart it with its own runtime; the CNI plugin then creates a port",
         )
     elif container:
-        fix = (
-            command("ip", "link", "del", device)
-            + "  # this is a host gateway; the CNI plugin creates it again for the next container"
+        fix = command(
+            "ip",
+            "link",
+            "del",
+            device,
+            advice="this is a host gateway; the CNI plugin creates it again for the next container",
         )
     else:
         unbound = [row.logical_port for row in node.unbound_ports]
@@ -225,33 +246,33 @@ def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Findin
         )
         fix = interface_fix(device, {InterfaceIds.iface_id: owner or next(similar, Blank("PORT"))})
     evidence = "no such port is in the southbound database; if it is in the northbound database, check ovn-northd"
-    return Finding(f"the iface-id {port} of {device} names no logical port", evidence, fix)
+    return host_fault(f"the iface-id {port} of {device} names no logical port", evidence, fix)
 
 
-def _unbound(node: Node, row: sb.PortBinding, interface: vswitch.Interface) -> Finding | None:
+def _unbound(node: Node, row: sb.PortBinding, interface: vswitch.Interface) -> Fault | None:
     port = row.logical_port
     device = interface.name
     ours = node.chassis
     holder = next((host.name for host in node.all_chassis if host.uuid == row.chassis), "")
     if fault := wrong_version(Port(port, row.options), device, interface.external_ids):
-        return finding_of(fault, f"{device} has {InterfaceIds.iface_id_ver(interface.external_ids) or 'none'}")
+        return from_catalogue(fault, f"{device} has {InterfaceIds.iface_id_ver(interface.external_ids) or 'none'}")
     if ours.uuid in (row.chassis, *row.additional_chassis):
         return None
     if finding := _requested_elsewhere(node, row):
         if holder and is_left_plugged(interface.external_ids):
-            fix = vsctl("del-port", device) + "  # if its instance has left, and the cloud does not unplug it"
-            return Note(
-                f"{port} is bound to {holder}, which is normal at the end of a live migration", finding.problem, fix
+            fix = vsctl("del-port", device, advice="if its instance has left, and the cloud does not unplug it")
+            return host_note(
+                f"{port} is bound to {holder}, which is normal at the end of a live migration", finding.sentence, fix
             )
         return finding
     if holder:
-        return Finding(
+        return host_fault(
             f"{port} is bound to another host",
             f"{holder} has it, too",
-            vsctl("del-port", device) + "  # on the wrong host",
+            vsctl("del-port", device, host="the wrong host"),
         )
     if node.locks_out_controller:
         raise CannotCheck(f"ovn-controller binds no port while it cannot connect to {node.integration_bridge}")
-    return Symptom(
+    return symptom(
         f"{port} is not bound", f"{device} names it, but its port binding has no chassis", restart("controller")
     )

@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 
+from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.model.network.addresses import addresses_in, mac_in
 from pyovn.diagnostics.tools.doctor import tunnel_faults
 from pyovn.diagnostics.tools.doctor.guests import guests
@@ -24,7 +25,6 @@ from pyovn.diagnostics.tools.doctor.system import CannotCheck, Device
 from pyovn.diagnostics.tools.doctor.tunnel_faults import is_encrypted, peer_name, remote_of, route_of
 from pyovn.diagnostics.tools.doctor.tunnels import overhead, tunnels
 from pyovn.diagnostics.tools.doctor.underlay_pings import SMALL_PING, lost_pings
-from pyovn.diagnostics.tools.probe.fault import Fault
 from pyovn.diagnostics.tools.probe.host import (
     Capture,
     Card,

@@ -8,17 +8,21 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
-from pyovn.catalogue.fix import Blank, with_blanks
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import Blank, chained, line_of
 from pyovn.diagnostics.model.network.words import command
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_fault,
+)
 from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, RELAY, SERVERS, SOUTHBOUND, Node
 from pyovn.diagnostics.tools.doctor.services import with_its_options
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding, failure_of
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, failure_of
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, Member
 
 _SHORT = {NORTHBOUND: "nb", SOUTHBOUND: "sb"}
 
 
-def clusters(node: Node) -> Iterator[Finding]:
+def clusters(node: Node) -> Iterator[Fault]:
     """Check that all members that count toward the majority are present, and that no local server has taken the place
     of a member.
     """
@@ -27,15 +31,15 @@ def clusters(node: Node) -> Iterator[Finding]:
             yield _second_cluster(node, database, status, other)
         elif status.fault == "failed":
             problem = f"this machine's server of {database} has failed, and does not recover by itself"
-            fix: str = with_its_options(
+            fix = with_its_options(
                 f"restart_{_SHORT[database]}_ovsdb", advice="first fix the cause, such as a full disk"
             )
-            yield Finding(problem, "its cluster/status is `failed`, and its log has the reason", fix)
+            yield host_fault(problem, "its cluster/status is `failed`, and its log has the reason", fix)
         elif status.fault:
             problem = f"this machine's server of {database} is not connected to its cluster"
-            advice = "on the other members; a majority must run, and reach each other's cluster ports"
-            fix = f"ovn-ctl status_{_SHORT[database]}_ovsdb  # {advice}"
-            yield Finding(problem, f"its cluster/status is `{status.fault}`{_absentees(status)}", fix)
+            advice = "a majority must run, and reach each other's cluster ports"
+            fix = command("ovn-ctl", f"status_{_SHORT[database]}_ovsdb", host="the other members", advice=advice)
+            yield host_fault(problem, f"its cluster/status is `{status.fault}`{_absentees(status)}", fix)
         else:
             yield from (_absent(node, database, status, member) for member in status.members if member.absence)
             yield from _shared_addresses(database, status)
@@ -69,22 +73,22 @@ def conflicting_cluster(node: Node, database: str, status: ClusterStatus) -> str
     )
 
 
-def _second_cluster(node: Node, database: str, status: ClusterStatus, other: str) -> Finding:
+def _second_cluster(node: Node, database: str, status: ClusterStatus, other: str) -> Fault:
     short = _SHORT[database]
     file = node.database_file(database)
-    steps = (f"ovn-ctl stop_{short}_ovsdb", command("mv", file, f"{file}.second-cluster"))
+    steps = command("ovn-ctl", f"stop_{short}_ovsdb"), command("mv", file, f"{file}.second-cluster")
     option = f"--db-{short}-cluster-remote-addr=" + Blank("IP")
     advice = f"IP is the address of a member, after `cluster/kick {database} {status.address}` there; "
     advice += f"if cluster {other} is obsolete, stop it instead"
-    return Finding(
+    return host_fault(
         f"this machine's server of {database} has formed a second cluster, at the address of a member of another one",
         f"it is the only member of cluster {status.id}, and its log shows that members of cluster {other} connect to "
         f"{status.address}",
-        " && ".join(steps) + " && " + with_its_options(f"start_{short}_ovsdb", option, advice=advice),
+        chained(*steps, with_its_options(f"start_{short}_ovsdb", option, advice=advice)),
     )
 
 
-def _absent(node: Node, database: str, status: ClusterStatus, member: Member) -> Finding:
+def _absent(node: Node, database: str, status: ClusterStatus, member: Member) -> Fault:
     kick = command("ovs-appctl", "-t", node.control_socket(SERVERS[database]), "cluster/kick", database, member.id)
     present = [each for each in status.members if not each.absence]
     count = (
@@ -93,13 +97,14 @@ def _absent(node: Node, database: str, status: ClusterStatus, member: Member) ->
     name = f"the server {member.id} of {database} at {member.address}"
     if successor := next((each for each in present if each.address == member.address), None):
         evidence = f"the server {successor.id} now has that address; {count}"
-        return Finding(f"{name} has been replaced, but still counts toward the majority", evidence, kick)
+        return host_fault(f"{name} has been replaced, but still counts toward the majority", evidence, kick)
     rejoin = f"and let the machine join again with --db-{_SHORT[database]}-cluster-remote-addr"
-    fix = f"pyovn doctor  # on that machine; if it is gone or has lost its database file, run `{kick}` here, {rejoin}"
-    return Finding(f"{name} is absent, but still counts toward the majority", f"{member.absence}; {count}", fix)
+    advice = f"if it is gone or has lost its database file, run `{line_of(kick)}` here, {rejoin}"
+    fix = command("pyovn", "doctor", host="that machine", advice=advice)
+    return host_fault(f"{name} is absent, but still counts toward the majority", f"{member.absence}; {count}", fix)
 
 
-def _shared_addresses(database: str, status: ClusterStatus) -> Iterator[Finding]:
+def _shared_addresses(database: str, status: ClusterStatus) -> Iterator[Fault]:
     """The findings for addresses at which two members seem present.
 
     After a power cut, a follower keeps the old server's connection.
@@ -107,8 +112,12 @@ def _shared_addresses(database: str, status: ClusterStatus) -> Iterator[Finding]
     present = [member.address for member in status.members if not member.absence]
     for address in sorted({address for address in present if present.count(address) > 1}):
         problem = f"a server of {database} at {address} has been replaced, but still counts toward the majority"
-        fix = f"pyovn doctor  # on the leader, {status.leader or 'when there is one'}, which knows the old server's ID"
-        yield Finding(problem, "cluster/status lists that address more than once", fix)
+        fix = command(
+            "pyovn",
+            "doctor",
+            host=f"the leader, {status.leader or 'when there is one'}, which knows the old server's ID",
+        )
+        yield host_fault(problem, "cluster/status lists that address more than once", fix)
 
 
 class Copy(NamedTuple):
@@ -141,30 +150,34 @@ def copies(node: Node) -> list[Copy]:
     return found
 
 
-def replication(node: Node) -> Iterator[Finding]:
+def replication(node: Node) -> Iterator[Fault]:
     """Check that the backup servers and the relay follow their sources."""
     if node.has_relay and (reason := failure_of(partial(node.system.ask, RELAY, "version"))):
-        yield Finding("the relay does not answer", reason, "ovn-ctl restart_sb_relay_ovsdb  # with its options")
+        yield host_fault(
+            "the relay does not answer", reason, command("ovn-ctl", "restart_sb_relay_ovsdb", advice="with its options")
+        )
     for database, server in node.expected_servers.items():
         if node.is_backup and (reason := failure_of(partial(node.system.ask, server, "version"))):
-            fix: str = with_its_options(f"restart_{_SHORT[database]}_ovsdb")
-            yield Finding(f"the backup server of {database} does not answer", reason, fix)
+            fix = with_its_options(f"restart_{_SHORT[database]}_ovsdb")
+            yield host_fault(f"the backup server of {database} does not answer", reason, fix)
     advice = "if the address is wrong; else check that server and the network"
     for copy in node.settled(lambda: [each for each in copies(node) if each.failure], lambda failed: not failed):
         if copy.daemon == RELAY:
             source = next((word.split(":", 2)[-1] for word in node.arguments(RELAY) if word.startswith("relay:")), "")
-            fix = with_blanks(
-                f"ovn-ctl restart_sb_relay_ovsdb --db-sb-relay-remote=REMOTES  # with its other options, {advice}",
-                "REMOTES",
+            fix = command(
+                "ovn-ctl",
+                "restart_sb_relay_ovsdb",
+                "--db-sb-relay-remote=" + Blank("REMOTES"),
+                advice=f"with its other options, {advice}",
             )
-            yield Finding(f"the relay is not connected to its source {source}".strip(), copy.failure, fix)
+            yield host_fault(f"the relay is not connected to its source {source}".strip(), copy.failure, fix)
         else:
             short = _SHORT[copy.database]
             problem = (
                 f"the backup server of {copy.database} does not replicate, so a failover would lose the latest changes"
             )
-            yield Finding(
+            yield host_fault(
                 problem,
                 copy.failure,
-                with_blanks(f"ovn-ctl demote_ovn{short} --db-{short}-sync-from-addr=IP  # {advice}", "IP"),
+                command("ovn-ctl", f"demote_ovn{short}", f"--db-{short}-sync-from-addr=" + Blank("IP"), advice=advice),
             )

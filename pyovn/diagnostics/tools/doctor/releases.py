@@ -5,15 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from pyovn.catalogue import releases
+from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import setting_fix
 from pyovn.catalogue.hosts import Host
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_fault,
+)
 from pyovn.diagnostics.tools.doctor.node import Node
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig
 
 
-def own_release(node: Node) -> Finding | None:
+def own_release(node: Node) -> Fault | None:
     """Ask this host's controller for its release, which its Chassis row shows only roughly, or not at all if pinned."""
     version = node.reply("ovn-controller", "version")
     running = releases.release_of(version.removeprefix("ovn-controller "))
@@ -31,16 +35,18 @@ def own_release(node: Node) -> Finding | None:
     evidence = f"ovn-controller is of OVN {running}, and ovn-northd {northd} has compiled the logical flows"
     is_pyovn = "pyovn" in version
     if is_pyovn and (problem := releases.unsupported_northd(northd)):
-        return Finding(problem, evidence, releases.NORTHD_UPGRADE_FIX)
+        return host_fault(problem, evidence, releases.NORTHD_UPGRADE_FIX)
     if running < northd and not is_pyovn:
         consequence = f"it applies no changes, because {pin} is set" if pin else "it may drop traffic"
-        return Finding(f"ovn-controller is older than ovn-northd; {consequence}", evidence, releases.upgrade_fix(""))
+        return host_fault(f"ovn-controller is older than ovn-northd; {consequence}", evidence, releases.upgrade_fix(""))
     if pin:
-        return Finding(f"ovn-controller applies no changes, because {pin} is set", evidence, setting_fix("", pin, ""))
+        return host_fault(
+            f"ovn-controller applies no changes, because {pin} is set", evidence, setting_fix("", pin, "")
+        )
     return None
 
 
-def mixed_releases(node: Node, hosts: Iterable[Host]) -> Iterator[Finding]:
+def mixed_releases(node: Node, hosts: Iterable[Host]) -> Iterator[Fault]:
     """Check that the controllers of these hosts are neither too old nor too new."""
     northd = releases.northd_release(node.rows(sb.SBGlobal, "options"))
     if releases.needs_current_controllers(northd):
@@ -48,8 +54,10 @@ def mixed_releases(node: Node, hosts: Iterable[Host]) -> Iterator[Finding]:
         if old:
             titles = node.titles(old)
             evidence = f"ovn-northd {northd} has compiled the flows, and Chassis.other_config lacks the newer keys"
-            yield Finding(releases.outdated_controllers(titles), evidence, releases.upgrade_fix(titles))
+            yield host_fault(releases.outdated_controllers(titles), evidence, releases.upgrade_fix(titles))
     elif problem := releases.unsupported_northd(northd):
         ours = [host.name for host in hosts if ChassisConfig.is_pyovn(host.other_config)]
         if ours:
-            yield Finding(problem, f"pyovn's ovn-controller runs on {node.titles(ours)}", releases.NORTHD_UPGRADE_FIX)
+            yield host_fault(
+                problem, f"pyovn's ovn-controller runs on {node.titles(ours)}", releases.NORTHD_UPGRADE_FIX
+            )

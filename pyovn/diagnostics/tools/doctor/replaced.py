@@ -7,9 +7,13 @@ import shlex
 from collections.abc import Iterator
 from contextlib import suppress
 
+from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import Blank, command
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_fault,
+)
 from pyovn.diagnostics.tools.doctor.node import Node
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 
 PREFIXES = ("/usr/local", "/usr")
 """The usual places of an installation, in the order of a PATH."""
@@ -56,14 +60,14 @@ def has_leftover_datapath(node: Node) -> bool:
     return False
 
 
-def replacements(node: Node) -> Iterator[Finding]:
+def replacements(node: Node) -> Iterator[Fault]:
     """Check that no package upgrade has undone a replacement, that pyovn's program still exists, and that its eBPF
     datapath has not outlasted it.
     """
     if has_leftover_datapath(node):
         problem = "pyovn's eBPF datapath forwards beside upstream's switch; it duplicates packets and ignores ACLs"
         advice = "or replace and restore ovs-vswitchd again, with the restarts that those commands print"
-        yield Finding(problem, f"the device {_EBPF_DEVICE} exists", command("reboot", advice=advice))
+        yield host_fault(problem, f"the device {_EBPF_DEVICE} exists", command("reboot", advice=advice))
     for prefix, name in replaced_files(node):
         path = next(filter(node.system.exists, usual_paths(prefix, name)), None)
         if path is None:
@@ -75,13 +79,13 @@ def replacements(node: Node) -> Iterator[Finding]:
         elif program and not node.system.exists(program):
             problem = f"pyovn's {name} has been removed, so upstream's runs after the next restart"
             fix = command("tar", "-C", "/opt", "-xf", Blank("BUNDLE"), advice=f"or run `pyovn restore {name}`")
-            yield Finding(problem, f"{path} starts {program}, which does not exist", fix)
+            yield host_fault(problem, f"{path} starts {program}, which does not exist", fix)
 
 
-def _undone(name: str, path: str, record: str) -> Finding:
+def _undone(name: str, path: str, record: str) -> Fault:
     evidence = f"{path} is upstream's file, although {record} exists"
     problem = f"a package upgrade or an interrupted command has undone the replacement of {name}"
     if name in SCHEMA_FILES:
         problem += "; the next start of its server may empty the database"
-        return Finding(problem, evidence, command("pyovn", "replace", SCHEMAS, advice="before any restart"))
-    return Finding(problem, evidence, command("pyovn", "replace", name, advice="or `restore`, to keep upstream's"))
+        return host_fault(problem, evidence, command("pyovn", "replace", SCHEMAS, advice="before any restart"))
+    return host_fault(problem, evidence, command("pyovn", "replace", name, advice="or `restore`, to keep upstream's"))

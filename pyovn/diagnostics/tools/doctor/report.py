@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from enum import Enum
 from typing import NamedTuple
 
+from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.tools.doctor import (
     daemons,
     datapath,
@@ -22,15 +23,17 @@ from pyovn.diagnostics.tools.doctor import (
     tunnels,
 )
 from pyovn.diagnostics.tools.doctor.copies import database_files
+from pyovn.diagnostics.tools.doctor.findings import (
+    are_only_symptoms,
+)
 from pyovn.diagnostics.tools.doctor.liveness import other_hosts
 from pyovn.diagnostics.tools.doctor.mac_tables import mac_tables
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.owners import with_owners_fix
 from pyovn.diagnostics.tools.doctor.services import with_own_service
-from pyovn.diagnostics.tools.doctor.symptoms import are_only_symptoms
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding, Note
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 
-Test = Callable[[Node], Iterator[Finding]]
+Test = Callable[[Node], Iterator[Fault]]
 CHANGE_S = 3
 """The time that a change in progress gets to finish, such as the start or migration of a VM."""
 _DENIED = ": Permission denied"
@@ -107,10 +110,10 @@ class Result(NamedTuple):
     """The outcome of one check. It has passed if there are no findings and `not_checked` is empty."""
 
     check: str
-    findings: list[Finding]
+    findings: list[Fault]
     not_checked: str
     """The reason why the check could not run or finish."""
-    notes: Sequence[Finding] = ()
+    notes: Sequence[Fault] = ()
 
 
 def examine(node: Node, *, probe: bool) -> list[Result]:
@@ -159,9 +162,9 @@ def _lasting(first: Result, second: Result) -> Result:
     """
     if second.not_checked:
         return first
-    remaining = {text for finding in second.findings for text in (finding.problem, finding.fix)}
+    remaining = {part for finding in second.findings for part in (finding.sentence, finding.fix)}
     return first._replace(
-        findings=[finding for finding in first.findings if finding.problem in remaining or finding.fix in remaining]
+        findings=[finding for finding in first.findings if finding.sentence in remaining or finding.fix in remaining]
     )
 
 
@@ -169,16 +172,24 @@ def result_of(name: str, check: Test, node: Node) -> Result:
     """Run one check, and record a `CannotCheck` as the reason why it did not finish."""
     if name in CHECKS and CHECKS[name].needs_flows and node.is_restart_unfinished:
         return Result(name, [], "the restart of the switch is not finished")
-    findings = list[Finding]()
-    notes = list[Finding]()
+    findings = list[Fault]()
+    notes = list[Fault]()
     try:
         for finding in check(node):
             # A daemon whose socket this user may not open seems not to answer, but may well be healthy.
             if finding.evidence.endswith(_DENIED):
                 raise CannotCheck(f"{finding.evidence}; run pyovn doctor as root")
-            (notes if isinstance(finding, Note) else findings).append(
-                with_own_service(node, with_owners_fix(node, finding))
+            (notes if finding.is_warning else findings).append(
+                _with_machine(node, with_own_service(node, with_owners_fix(node, finding)))
             )
     except CannotCheck as error:
         return Result(name, findings, str(error), notes)
     return Result(name, findings, "", notes)
+
+
+def _with_machine(node: Node, finding: Fault) -> Fault:
+    """A host has no socket of the central databases, so a command for them must run elsewhere."""
+    fix = finding.fix
+    if fix is None or fix.program not in ("ovn-nbctl", "ovn-sbctl") or fix.details.host or node.has_southbound_server:
+        return finding
+    return finding.with_fix(fix.but(host="the central node", is_host_implied=True))

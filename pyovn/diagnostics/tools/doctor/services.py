@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from pyovn.catalogue.fix import Blank, Fix, Need, Word, command, joined
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import Blank, Fix, Need, chained, command
 from pyovn.diagnostics.tools.doctor.node import Node
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.schemas.vswitch_settings import HostIds
 
 _SWITCH = "switch"
@@ -110,28 +111,28 @@ INSTALLATIONS = (
 )
 
 
-def with_own_service(node: Node, finding: Finding) -> Finding:
+def with_own_service(node: Node, finding: Fault) -> Fault:
     """The finding, with the installation's command instead of one that starts a daemon by `ovn-ctl` or `ovs-ctl`."""
-    steps = finding.fix.parts if type(finding.fix) is Word else (finding.fix,)
+    steps = finding.fix.steps if finding.fix else ()
     if not any(map(_daemon_of, steps)):
         return finding
     installation = next((each for each in INSTALLATIONS if any(map(node.system.exists, each.marks))), None)
     if installation is None:
         return finding
     replaced = [_in_installation(step, installation) for step in steps]
-    return finding._replace(fix=joined("", replaced) if len(replaced) > 1 else replaced[0])
+    return finding.with_fix(chained(*replaced))
 
 
-def _daemon_of(step: str) -> str:
+def _daemon_of(step: Fix) -> str:
     """The daemon that a part of a command line starts; empty if there is none."""
-    if not isinstance(step, Fix) or len(step.words) < 2:
+    if len(step.words) < 2:
         return ""
     return _DAEMONS.get((step.words[0], step.words[1]), "")
 
 
-def _in_installation(step: str, installation: Installation) -> str:
+def _in_installation(step: Fix, installation: Installation) -> Fix:
     service = installation.restarts.get(_daemon_of(step))
-    if service is None or not isinstance(step, Fix):
+    if service is None:
         return step
     need = step.details.need
     comments = [need.advice if isinstance(need, _KeepOptions) else step.details.advice]

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 from typing import NamedTuple
 
-from pyovn.catalogue.fix import Blank, joined
+from pyovn.catalogue.fix import Blank, Fix, joined
 from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.core.remote import OVSDB_PORT
@@ -41,7 +41,7 @@ class Listener(NamedTuple):
     """False for a row that the server does not read."""
     failure: str = ""
     """The reason why it is closed; empty if it is open, or if that cannot be told."""
-    fix: str = ""
+    fix: Fix | None = None
 
     @property
     def port(self) -> str:
@@ -180,12 +180,20 @@ def _examine(node: Node, server: str, listener: Listener, status: dict[str, str]
         return listener
 
     if reachable and listener.address == "::":
-        fix = "ovn-sbctl remove SB_Global . connections UUID  # of the IPv4 listener; one at [::] accepts IPv4 too"
+        fix = command(
+            "ovn-sbctl",
+            "remove",
+            "SB_Global",
+            ".",
+            "connections",
+            Blank("UUID"),
+            advice="of the IPv4 listener; one at [::] accepts IPv4 too",
+        )
         return listener._replace(failure="the server's IPv4 listener has that port", fix=fix)
     if not listener.is_requested:
         fix = command("ovs-appctl", "-t", node.control_socket(server), "ovsdb-server/add-remote", FROM_TABLE)
         failure = "the server has no remote that makes it read the table Connection"
-        return listener._replace(failure=failure, fix=f"{fix}  # and add --remote={FROM_TABLE} to its options")
+        return listener._replace(failure=failure, fix=fix.but(advice=f"and add --remote={FROM_TABLE} to its options"))
 
     error = "" if "bound_port" in status else status.get("last_error", "")
     if sockets is None and not error:
@@ -196,7 +204,7 @@ def _examine(node: Node, server: str, listener: Listener, status: dict[str, str]
         fix = _address_fix(node, server, listener)
     elif any(not socket.is_own for socket in on_port):
         failure = "another program has that port"
-        fix = f"ss -ltnp sport = :{listener.port}  # and stop that program"
+        fix = command("ss", "-ltnp", "sport", "=", f":{listener.port}", advice="and stop that program")
     else:
         failure = error or "the server has no such socket, and its log has the reason"
         restart = "restart_sb_relay_ovsdb" if server == RELAY else "restart_sb_ovsdb"
@@ -204,7 +212,7 @@ def _examine(node: Node, server: str, listener: Listener, status: dict[str, str]
     return listener._replace(failure=failure, fix=fix)
 
 
-def _address_fix(node: Node, server: str, listener: Listener) -> str:
+def _address_fix(node: Node, server: str, listener: Listener) -> Fix:
     """The command that moves a listener to an address of this machine."""
     is_ipv6 = ":" in listener.address
     own = [address for address in own_addresses(node) if (":" in address) == is_ipv6]

@@ -5,13 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
 
-from pyovn.catalogue.evidence import Evidence
-from pyovn.catalogue.fix import Fix, as_seen_on, command
 from pyovn.diagnostics.model.database.fetch import PlainFetch
 from pyovn.diagnostics.model.network.errors import CannotCheck as CannotCheck
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.tools.probe.fault import Fault
     from pyovn.diagnostics.tools.probe.host import Capture, Pattern, Watched
 
 IpObject: TypeAlias = dict[str, Any]
@@ -47,36 +44,6 @@ def failure_of(read: Callable[[], object]) -> str:
     except CannotCheck as error:
         return str(error)
     return ""
-
-
-class Finding(NamedTuple):
-    problem: str
-    evidence: str
-    fix: str
-    """A command that fixes the fault. Its placeholders are `Blank`s."""
-    port: str = ""
-    """The logical port, if the fault concerns only one port."""
-    peer: str = ""
-    """The remote endpoint, if the fault concerns only the tunnel to it."""
-
-
-def finding_of(fault: Evidence, evidence: str, port: str = "") -> Finding:
-    """The finding for a fault of the catalogue."""
-    return Finding(fault.sentence, evidence, as_seen_on(THIS_HOST, fault.remedy[0]), port)
-
-
-def finding_from(fault: Fault, *, port: str = "", peer: str = "") -> Finding:
-    """The finding for a fault that loses probes. If no command repairs it, the fix says how to go on."""
-    fix = fault.fix or fault.advice
-    if not isinstance(fix, Fix):
-        fix = command("pyovn", "doctor", "--probe", advice=f"again, after you {fix}")
-    return Finding(fault.problem, fault.evidence, fix, port, peer)
-
-
-class Note(Finding):
-    """A finding that is normal on a healthy host, but looks the same as a fault. It does not change the exit status."""
-
-    __slots__ = ()
 
 
 class Device(NamedTuple):

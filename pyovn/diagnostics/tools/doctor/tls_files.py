@@ -7,9 +7,14 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import Blank, Fix, Variable
 from pyovn.core.tls_settings import EXPIRY_WARNING_S, revocation_file, revocation_marker
 from pyovn.diagnostics.model.network.words import command
+from pyovn.diagnostics.tools.doctor.findings import (
+    host_fault,
+    host_note,
+)
 from pyovn.diagnostics.tools.doctor.node import (
     RELAY,
     SOUTHBOUND,
@@ -17,7 +22,7 @@ from pyovn.diagnostics.tools.doctor.node import (
     TLS_OPTIONS,
     Node,
 )
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Finding, Note, failure_of
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, failure_of
 from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
 
@@ -56,7 +61,7 @@ def _relay_files(node: Node) -> dict[str, str]:
     return {option: path for option, path in files.items() if node.system.exists(path)} | node.tls_options(RELAY)
 
 
-def certificates(node: Node) -> Iterator[Finding]:
+def certificates(node: Node) -> Iterator[Fault]:
     """Check that no certificate is missing or expires soon, and that no mandatory revocation list is missing."""
     for path, options in certificate_files(node).items():
         if "ca-cert" in options:
@@ -72,14 +77,16 @@ def certificates(node: Node) -> Iterator[Finding]:
             yield from _expiry(node, path, end_s, is_ca="certificate" not in options)
 
 
-def _unusable_file(node: Node, path: str) -> Finding | None:
+def _unusable_file(node: Node, path: str) -> Fault | None:
     """The finding for a certificate that cannot be loaded, if the file is certainly at fault."""
     read = partial(node.system.read, path)
     # On other machines than cluster members, the daemon may run in a container, whose files this command cannot see.
     if node.settled_clusters and failure_of(read).endswith("No such file or directory"):
         problem = f"{path} is missing, so this member cannot use TLS"
-        fix = command("scp", Blank("MEMBER") + f":{path}", path) + "  # and its key; then restart this member's servers"
-        return Finding(problem, "its options or the cluster's table SSL name it", fix)
+        fix = command(
+            "scp", Blank("MEMBER") + f":{path}", path, advice="and its key; then restart this member's servers"
+        )
+        return host_fault(problem, "its options or the cluster's table SSL name it", fix)
     if failure_of(read):
         return None
 
@@ -87,11 +94,11 @@ def _unusable_file(node: Node, path: str) -> Finding | None:
     if "CERTIFICATE-----" in after_end_marker:
         return None
     advice = "an invited host can instead join again, after `ovn-ctl invite --replace`"
-    fix = command("cp", Blank("BACKUP"), path) + f"  # {advice}"
-    return Finding(f"{path} contains no certificate", "the file is empty, truncated or not in PEM format", fix)
+    fix = command("cp", Blank("BACKUP"), path, advice=advice)
+    return host_fault(f"{path} contains no certificate", "the file is empty, truncated or not in PEM format", fix)
 
 
-def _expiry(node: Node, path: str, end_s: float, *, is_ca: bool) -> Iterator[Finding]:
+def _expiry(node: Node, path: str, end_s: float, *, is_ca: bool) -> Iterator[Fault]:
     """The finding if the first certificate of a file, which is valid until `end_s`, has expired or soon will."""
     left_s = end_s - node.system.now()
     if left_s >= EXPIRY_WARNING_S:
@@ -101,21 +108,24 @@ def _expiry(node: Node, path: str, end_s: float, *, is_ca: bool) -> Iterator[Fin
     state = "has expired" if has_expired else f"expires in {int(left_s / DAY_S)} days"
     evidence = f"it is valid until {datetime.fromtimestamp(end_s, UTC):%b %e %H:%M:%S %Y} GMT"
     if is_ca and node.system.read(path).count("BEGIN CERTIFICATE") > 1:
-        fix = f"$EDITOR {command(path)}  # remove the first certificate, once no daemon has a certificate from that CA"
-        yield Note(f"the first of the CA certificates in {path} {state}", evidence, fix)
+        advice = "remove the first certificate, once no daemon has a certificate from that CA"
+        fix = command(Variable("$EDITOR"), path, advice=advice)
+        yield host_note(f"the first of the CA certificates in {path} {state}", evidence, fix)
     else:
-        yield Finding(f"the certificate {path} {state}", evidence, _renewal(node, path, has_expired=has_expired))
+        yield host_fault(f"the certificate {path} {state}", evidence, _renewal(node, path, has_expired=has_expired))
 
 
-def _missing_revocations(node: Node, ca_cert: str) -> Iterator[Finding]:
+def _missing_revocations(node: Node, ca_cert: str) -> Iterator[Fault]:
     file = revocation_file(ca_cert)
     if node.system.exists(marker := revocation_marker(file)) and not node.system.exists(file):
         problem = f"the revocation list {file} is missing, so a server that starts without it refuses all TLS clients"
-        fix = command("cp", Blank("BACKUP"), file) + "  # an empty file instead accepts all revoked certificates again"
-        yield Finding(problem, f"{marker} shows that certificates have been revoked", fix)
+        fix = command(
+            "cp", Blank("BACKUP"), file, advice="an empty file instead accepts all revoked certificates again"
+        )
+        yield host_fault(problem, f"{marker} shows that certificates have been revoked", fix)
 
 
-def _renewal(node: Node, path: str, *, has_expired: bool) -> str:
+def _renewal(node: Node, path: str, *, has_expired: bool) -> Fix:
     """The command that renews a certificate.
 
     The commands of `ovn-ctl` work only for the sets of files that `invite` and `join` write.
@@ -127,12 +137,14 @@ def _renewal(node: Node, path: str, *, has_expired: bool) -> str:
         return path in written and [files.get("certificate"), files.get("ca-cert")] == written
 
     if node.has_northbound_server and is_from_invitation("ovnsb_db", SOUTHBOUND, "central-cert", "pki/switchca/cacert"):
-        return "ovn-ctl renew-central  # and then on each host: ovn-ctl renew-host"
+        return command("ovn-ctl", "renew-central", advice="and then on each host: ovn-ctl renew-host")
     has_joined = node.is_host and node.system.exists(f"{node.ovn_directory}/host-cacert.pem")
     if not has_joined or not is_from_invitation("ovn-controller", SWITCH, "host-cert", "central-cacert"):
         advice = "from the CA that issued it; upstream's daemons may then need a restart"
-        return command("cp", Blank("NEW_CERTIFICATE"), path) + f"  # {advice}"
+        return command("cp", Blank("NEW_CERTIFICATE"), path, advice=advice)
     if has_expired:
-        invite = command("ovn-ctl", "invite", "--replace", HostIds.system_id(node.settings))
-        return f"{invite}  # on the central node, and then on this host: ovn-ctl join TOKEN"
-    return "ovn-ctl renew-host  # after this on the central node: ovn-ctl renew-central"
+        advice = "then on this host: ovn-ctl join TOKEN"
+        return command(
+            "ovn-ctl", "invite", "--replace", HostIds.system_id(node.settings), host="the central node", advice=advice
+        )
+    return command("ovn-ctl", "renew-host", advice="after this on the central node: ovn-ctl renew-central")

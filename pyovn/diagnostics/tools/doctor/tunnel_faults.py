@@ -5,11 +5,11 @@ from __future__ import annotations
 import json
 from contextlib import suppress
 
+from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import Blank, command
 from pyovn.diagnostics.model.network.addresses import parse_address
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck, IpObject
-from pyovn.diagnostics.tools.probe.fault import Fault
 from pyovn.schemas import vswitch
 from pyovn.schemas.vswitch_settings import InterfaceOptions
 
@@ -66,7 +66,7 @@ def firewall_fault(node: Node, tunnel: vswitch.Interface, host: str, *, is_outgo
     if block is None:
         return None
     problem = f"the firewall of {host} drops the tunnel's packets {'to' if is_outgoing else 'from'} {peer}"
-    return Fault(problem, f"{block.title} does not let UDP port {port} pass", block.fix)
+    return Fault(problem, evidence=f"{block.title} does not let UDP port {port} pass", remedy=(block.fix,))
 
 
 def absent_peer(node: Node, tunnel: vswitch.Interface) -> Fault | None:
@@ -81,7 +81,9 @@ def absent_peer(node: Node, tunnel: vswitch.Interface) -> Fault | None:
     evidence = f"{'neighbor solicitations' if ':' in peer else 'ARP requests'} for it on {route['dev']} get no reply"
     advice = "if it is healthy, compare its ovn-encap-ip with this address, and check the link between the hosts"
     problem = f"the tunnel peer {peer} is absent: its host is down, is cut off, or has another address"
-    return Fault(problem, evidence, advice=command("pyovn", "doctor", host=peer_name(node, tunnel), advice=advice))
+    return Fault(
+        problem, evidence=evidence, next_step=command("pyovn", "doctor", host=peer_name(node, tunnel), advice=advice)
+    )
 
 
 def unknown_source(tunnel: vswitch.Interface, source: str, host: str) -> Fault:
@@ -92,7 +94,9 @@ def unknown_source(tunnel: vswitch.Interface, source: str, host: str) -> Fault:
         f"{tunnel.name} accepts only {peer}; a NAT between the hosts, or a route of the sender, changes the address"
     )
     return Fault(
-        problem, evidence, advice=f"exempt UDP port {UDP_PORTS[tunnel.type]} from NAT, or make the sender use {peer}"
+        problem,
+        evidence=evidence,
+        advice=f"exempt UDP port {UDP_PORTS[tunnel.type]} from NAT, or make the sender use {peer}",
     )
 
 
@@ -106,16 +110,19 @@ def silent(node: Node, tunnel: vswitch.Interface, evidence: str) -> Fault:
             "-t",
             "ovs-monitor-ipsec",
             "tunnels/show",
-            advice="on both hosts; strongSwan's log has the reason",
+            host="both hosts",
+            advice="strongSwan's log has the reason",
         )
-        return Fault(problem, evidence, advice=show)
+        return Fault(problem, evidence=evidence, next_step=show)
     port = UDP_PORTS[tunnel.type]
     problem = (
         f"{subject}: a firewall drops UDP port {port}, a NAT changes its source, or that host or its switch is down"
     )
     advice = f"if it names no cause, open UDP port {port} between the hosts"
     return Fault(
-        problem, evidence, advice=command("pyovn", "doctor", "--probe", host=peer_name(node, tunnel), advice=advice)
+        problem,
+        evidence=evidence,
+        next_step=command("pyovn", "doctor", "--probe", host=peer_name(node, tunnel), advice=advice),
     )
 
 
@@ -124,4 +131,6 @@ def narrow_path(peer: str, size: int, evidence: str) -> Fault:
     fix = command(
         "ip", "link", "set", Blank("DEVICE"), "mtu", size, advice="on every hop, or give the VMs a smaller MTU"
     )
-    return Fault(f"the path to {peer} drops packets of {size} bytes, which the tunnel needs", evidence, fix)
+    return Fault(
+        f"the path to {peer} drops packets of {size} bytes, which the tunnel needs", evidence=evidence, remedy=(fix,)
+    )

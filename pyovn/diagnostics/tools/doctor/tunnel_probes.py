@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress
 
+from pyovn.catalogue.fault import Fault
 from pyovn.core.listing import some_of
+from pyovn.diagnostics.tools.doctor.findings import (
+    from_probe,
+)
 from pyovn.diagnostics.tools.doctor.guests import tunneled_guests
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.ports import lacks_carrier
 from pyovn.diagnostics.tools.doctor.probe_host import NodeProbeHost
-from pyovn.diagnostics.tools.doctor.system import THIS_HOST, CannotCheck, Finding, finding_from
+from pyovn.diagnostics.tools.doctor.system import THIS_HOST, CannotCheck
 from pyovn.diagnostics.tools.doctor.tunnel_faults import UDP_PORTS, absent_peer, narrow_path, remote_of
 from pyovn.diagnostics.tools.doctor.tunnels import MAX_PEERS, overhead, tunnels, underlay_device
 from pyovn.diagnostics.tools.doctor.underlay_pings import SMALL_PING, lost_pings
@@ -77,7 +81,7 @@ def _with_small_packets(node: Node) -> dict[str, TunnelResult]:
     return node.tunnel_results
 
 
-def tunnel_traffic(node: Node) -> Iterator[Finding]:
+def tunnel_traffic(node: Node) -> Iterator[Fault]:
     results = _with_small_packets(node)
     unprobed = []
     for row in tunnels(node):
@@ -85,7 +89,7 @@ def tunnel_traffic(node: Node) -> Iterator[Finding]:
         if result.works or row.bfd_status or _is_down(row):
             continue
         if result.fault:
-            yield finding_from(result.fault, peer=remote_of(row))
+            yield from_probe(result.fault, peer=remote_of(row))
         else:
             unprobed.append(remote_of(row))
     if unprobed:
@@ -95,7 +99,7 @@ def tunnel_traffic(node: Node) -> Iterator[Finding]:
         raise CannotCheck(f"{some_of(down)}: a tunnel that is down is not probed")
 
 
-def path_mtus(node: Node) -> Iterator[Finding]:
+def path_mtus(node: Node) -> Iterator[Fault]:
     vm = max(
         tunneled_guests(node, 0) if _to_probe(node) else (), key=lambda vm: (vm.sure_mtu, not vm.doubt), default=None
     )
@@ -117,7 +121,7 @@ def path_mtus(node: Node) -> Iterator[Finding]:
         large |= _probed(node, [row for row in working if sizes[row.name] == size], size)
     for row in working:
         if fault := large[row.name].fault:
-            yield finding_from(fault, peer=remote_of(row))
+            yield from_probe(fault, peer=remote_of(row))
     untested = [row for row in rows if large.get(row.name, TunnelResult()) == TunnelResult()]
     yield from _by_pings(node, untested, sizes, vm.doubt)
     if broken:
@@ -128,7 +132,7 @@ def path_mtus(node: Node) -> Iterator[Finding]:
 
 def _by_pings(
     node: Node, rows: Sequence[vswitch.Interface], inner_sizes: dict[str, int], doubt: str
-) -> Iterator[Finding]:
+) -> Iterator[Fault]:
     """Test the path MTUs with pings between the hosts. `doubt` is the reason why the VMs may not need these sizes."""
     peers = {remote_of(row): row for row in rows}
     sizes = {peer: inner_sizes[row.name] + overhead(row) for peer, row in peers.items()}
@@ -142,9 +146,9 @@ def _by_pings(
     )
     if not doubt:
         evidence = "a small ping is answered, and one of that size is not"
-        yield from (finding_from(narrow_path(peer, sizes[peer], evidence), peer=peer) for peer in narrow)
+        yield from (from_probe(narrow_path(peer, sizes[peer], evidence), peer=peer) for peer in narrow)
     absent = {peer: absent_peer(node, peers[peer]) for peer in silent}
-    yield from (finding_from(fault, peer=peer) for peer, fault in absent.items() if fault)
+    yield from (from_probe(fault, peer=peer) for peer, fault in absent.items() if fault)
     if unsent:
         raise CannotCheck(f"cannot send pings to {some_of(list(unsent))}: {next(iter(unsent.values()))}")
     if narrow and doubt:

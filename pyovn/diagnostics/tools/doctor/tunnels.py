@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection, Iterator
 
-from pyovn.catalogue.evidence import Row
-from pyovn.catalogue.fault import Kind
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fault import Fault, Row
+from pyovn.catalogue.fix import Blank, Fix
 from pyovn.catalogue.hosts import Host
+from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.placement import GATEWAYS, Gateway, without_host
 from pyovn.catalogue.ports import Port, without_remote_host
 from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, obstacles, tunnel_fault, tunnel_overhead
@@ -16,20 +17,17 @@ from pyovn.core.listing import some_of
 from pyovn.diagnostics.model.network.addresses import parse_address
 from pyovn.diagnostics.model.network.view import datapath_of
 from pyovn.diagnostics.model.network.words import atom, called, command, vsctl
+from pyovn.diagnostics.tools.doctor.findings import (
+    from_catalogue,
+    from_probe,
+    host_fault,
+    host_note,
+    symptom,
+)
 from pyovn.diagnostics.tools.doctor.node import UNREGISTERED, Node
 from pyovn.diagnostics.tools.doctor.routing import needed_peers
 from pyovn.diagnostics.tools.doctor.services import restart, restart_switch
-from pyovn.diagnostics.tools.doctor.symptoms import Symptom
-from pyovn.diagnostics.tools.doctor.system import (
-    THIS_HOST,
-    CannotCheck,
-    Finding,
-    IpObject,
-    Note,
-    failure_of,
-    finding_from,
-    finding_of,
-)
+from pyovn.diagnostics.tools.doctor.system import THIS_HOST, CannotCheck, IpObject, failure_of
 from pyovn.diagnostics.tools.doctor.tunnel_faults import UDP_PORTS, firewall_fault, remote_of, route_of, silent
 from pyovn.packet.address_list import is_loopback
 from pyovn.packet.bfd_session import ADMINISTRATIVE, DIAGNOSTICS
@@ -50,7 +48,7 @@ def rivals(node: Node) -> list[Host]:
     return [row for row in node.all_chassis if row.name != name and not row.ips.isdisjoint(endpoints)]
 
 
-def identity(node: Node) -> Iterator[Finding]:
+def identity(node: Node) -> Iterator[Fault]:
     """Check that the host is registered under its `system-id`, and that no other chassis has its tunnel endpoint."""
     name = HostIds.system_id(node.settings)
     # If the endpoint is not this host's address, the other chassis is its rightful owner.
@@ -58,27 +56,27 @@ def identity(node: Node) -> Iterator[Finding]:
         for row in rivals(node):
             problem = f"chassis {row.name} has this host's tunnel endpoint; has the host's system-id changed?"
             restore = vsctl("set", "Open_vSwitch", ".", "external_ids:system-id=" + atom(row.name))
-            yield Finding(
+            yield host_fault(
                 problem,
                 f"system-id is {name or 'not set'}",
-                f"{restore}  # or {command('ovn-sbctl', 'chassis-del', row.name)}",
+                restore.but(advice=f"or ovn-sbctl chassis-del {shlex.quote(row.name)}"),
             )
     if not rivals(node) and node.is_unregistered:
         # Raise `CannotCheck` unless ovn-controller answers. A stopped one has removed the row, and another check
         # reports that daemon.
         node.system.ask("ovn-controller", "connection-status")
         evidence = f"no Chassis row is called {name}" if name else "external_ids:system-id is not set"
-        yield Symptom("this host is not registered in the southbound database", evidence, restart("controller"))
+        yield symptom("this host is not registered in the southbound database", evidence, restart("controller"))
 
 
-def gateways(node: Node) -> Iterator[Finding]:
+def gateways(node: Node) -> Iterator[Fault]:
     """Check that each router's gateway has a host, and so has each port of another availability zone."""
     remote = node.bindings("type", ["remote"])
     # With ovn-ic, remote ports have no `requested-chassis`. ovn-kubernetes gives one to each.
     placed_by_cms = {row.datapath for row in remote if PortOptions.requested_chassis(row.options)}
     for row in remote:
         if row.datapath in placed_by_cms and not row.chassis:
-            yield finding_of(
+            yield from_catalogue(
                 without_remote_host(Port(row.logical_port, row.options)), "its port binding has no chassis"
             )
     unclaimed = _gateways_without_host(node)
@@ -86,7 +84,9 @@ def gateways(node: Node) -> Iterator[Finding]:
     for wanted, found in sorted(unclaimed.items()):
         if wanted not in here:
             fault = without_host(sorted(found, key=lambda gateway: gateway.column.name), wanted, node.all_chassis)
-            yield finding_of(fault, "no chassis has the port binding; that also happens if a host's system-id changes")
+            yield from_catalogue(
+                fault, "no chassis has the port binding; that also happens if a host's system-id changes"
+            )
     yield from _transit_gateways(node, {row.datapath for row in remote} - placed_by_cms)
     if here:
         # The checks of the host report the reason.
@@ -123,7 +123,7 @@ def _with_datapaths(node: Node, ports: list[sb.PortBinding]) -> list[tuple[sb.Po
     return [(row, datapaths[row.datapath]) for row in ports if row.datapath in datapaths]
 
 
-def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Finding]:
+def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Fault]:
     """The findings for router ports on transit switches whose host ovn-ic cannot announce to the other availability
     zones.
 
@@ -142,7 +142,7 @@ def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Finding]:
         port = row.logical_port
         redirect = PortOptions.chassis_redirect_port(row.options)
         if row.type == "patch" and not redirect:
-            yield finding_of(without_transit_gateway(port), "it is a distributed port on a transit switch")
+            yield from_catalogue(without_transit_gateway(port), "it is a distributed port on a transit switch")
         placed = by_name.get(redirect, row)
         members = (each.chassis for each in groups.get(placed.ha_chassis_group, ()))
         roles: dict[str | None, str] = dict.fromkeys(members, "a standby gateway")
@@ -150,8 +150,8 @@ def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Finding]:
         for host in unannounced:
             if host.uuid in roles:
                 problem = f"{host.name}, {roles[host.uuid]} of {port}, is not announced to the other availability zones"
-                yield Finding(
-                    problem, "its chassis lacks other_config:is-interconn", f"{_INTERCONNECT}  # on {host.name}"
+                yield host_fault(
+                    problem, "its chassis lacks other_config:is-interconn", _INTERCONNECT.but(host=host.name)
                 )
 
 
@@ -165,13 +165,13 @@ def _group_members(node: Node, ports: list[sb.PortBinding]) -> dict[str | None, 
     return {group.uuid: [by_uuid[uuid] for uuid in group.ha_chassis if uuid in by_uuid] for group in groups}
 
 
-def endpoint(node: Node) -> Iterator[Finding]:
+def endpoint(node: Node) -> Iterator[Fault]:
     """Check that the host has its tunnel endpoint and a usable tunnel type, and that BFD is up wherever it runs."""
     yield from (wrong := list(wrong_endpoints(node)))
     yield from tunnel_faults(node, has_wrong_endpoint=bool(wrong))
 
 
-def tunnel_faults(node: Node, *, has_wrong_endpoint: bool) -> Iterator[Finding]:
+def tunnel_faults(node: Node, *, has_wrong_endpoint: bool) -> Iterator[Fault]:
     # Check BFD only if the endpoints are right. A wrong endpoint also takes BFD down, which would be mistaken for a
     # firewall.
     if not has_wrong_endpoint:
@@ -182,7 +182,7 @@ def tunnel_faults(node: Node, *, has_wrong_endpoint: bool) -> Iterator[Finding]:
     yield from list(_wrong_types(node)) or _missing_tunnels(node, Kind.TUNNEL_TYPE)
 
 
-def _not_interconnected(node: Node, remote: list[Host]) -> Iterator[Finding]:
+def _not_interconnected(node: Node, remote: list[Host]) -> Iterator[Fault]:
     """The finding if this host has no tunnel to the `remote` chassis, although it needs one or no other host is a
     gateway to them.
     """
@@ -198,23 +198,23 @@ def _not_interconnected(node: Node, remote: list[Host]) -> Iterator[Finding]:
             f"they have the chassis {some_of(sorted(row.name for row in remote))}, but no host here has "
             "ovn-is-interconn"
         )
-        yield Finding(problem, evidence, _INTERCONNECT)
+        yield host_fault(problem, evidence, _INTERCONNECT)
     elif not ChassisConfig.is_interconn(own.other_config):
         for peer, port in needed_peers(node, remote)[:1]:
-            yield Finding(
+            yield host_fault(
                 problem, f"{port} needs one to {peer.name}, but this host lacks ovn-is-interconn", _INTERCONNECT
             )
 
 
-def _missing_tunnels(node: Node, kind: Kind) -> Iterator[Finding]:
+def _missing_tunnels(node: Node, kind: Kind) -> Iterator[Fault]:
     """The findings for the hosts to which this one needs a tunnel that a fault of this kind prevents: one
     for each fix.
     """
     own = node.configured
-    findings = dict[str, Finding]()
+    findings = dict[Fix | None, Fault]()
     apart = [host for host in node.all_chassis if host.name != own.name and kind in obstacles(own, host)]
     for peer, port in needed_peers(node, apart):
-        finding = finding_of(tunnel_fault(kind, peer, own, node.all_chassis), f"{port} needs that tunnel")
+        finding = from_catalogue(tunnel_fault(kind, peer, own, node.all_chassis), f"{port} needs that tunnel")
         findings.setdefault(finding.fix, finding)
     yield from findings.values()
 
@@ -223,7 +223,7 @@ def _hypervisors(node: Node) -> list[Host]:
     return [row for row in node.all_chassis if not ChassisConfig.is_vtep(row.other_config)]
 
 
-def _large_keys(node: Node) -> Iterator[Finding]:
+def _large_keys(node: Node) -> Iterator[Fault]:
     """The findings for this host's ports, and their switches and routers, whose tunnel keys VXLAN cannot carry."""
     hosts = {ip for row in _hypervisors(node) for ip in row.ips}
     if not any(tunnel.type == "vxlan" and remote_of(tunnel) in hosts for tunnel in tunnels(node)):
@@ -232,25 +232,25 @@ def _large_keys(node: Node) -> Iterator[Finding]:
     evidence = "this host has a VXLAN tunnel to another host"
     for fault in dict.fromkeys(large_datapath_key(datapath) for _, datapath in ports):
         if fault:
-            yield finding_of(fault, evidence)
+            yield from_catalogue(fault, evidence)
     for port, datapath in ports:
         if fault := large_port_key(port, datapath):
-            yield finding_of(fault, evidence, port.logical_port)
+            yield from_catalogue(fault, evidence, port.logical_port)
 
 
-def _wrong_types(node: Node) -> Iterator[Finding]:
+def _wrong_types(node: Node) -> Iterator[Fault]:
     text = node.settings.get(HostIds.ovn_encap_type, "")
     own = node.configured
     others = [row.types for row in _hypervisors(node) if row.ips.isdisjoint(own.ips)]
     usable = sorted(set().union(*others) or {*UDP_PORTS, *(kind for row in node.all_chassis for kind in row.types)})
     if own.types.isdisjoint(usable):
         fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-type={usable[0]}")
-        yield Finding(
+        yield host_fault(
             "this host has no tunnel type that other hosts use", f"ovn-encap-type is {text or 'not set'}", fix
         )
 
 
-def transport_zones(node: Node) -> Iterator[Finding]:
+def transport_zones(node: Node) -> Iterator[Fault]:
     """Check that the host has a transport zone in common with each host that its VMs can reach only through
     a tunnel.
     """
@@ -258,7 +258,7 @@ def transport_zones(node: Node) -> Iterator[Finding]:
     yield from _missing_tunnels(node, Kind.TRANSPORT_ZONE)
 
 
-def wrong_endpoints(node: Node) -> Iterator[Finding]:
+def wrong_endpoints(node: Node) -> Iterator[Fault]:
     """Check that other hosts can use each tunnel endpoint to reach this host."""
     own = sorted(
         {info["local"] for device in node.devices.values() for info in device["addr_info"] if info["scope"] == "global"}
@@ -269,17 +269,17 @@ def wrong_endpoints(node: Node) -> Iterator[Finding]:
     for address in sorted(node.configured.ips) or [""]:
         if is_loopback(address):
             if tunnels(node):
-                yield Finding(f"the tunnel endpoint {address} is a loopback address", "other hosts exist", fix)
+                yield host_fault(f"the tunnel endpoint {address} is a loopback address", "other hosts exist", fix)
         elif address not in own:
             problem = (
                 f"the tunnel endpoint {address} is not an address of this host"
                 if address
                 else "no tunnel endpoint is set"
             )
-            yield Finding(problem, f"its addresses are {some_of(own)}", fix)
+            yield host_fault(problem, f"its addresses are {some_of(own)}", fix)
 
 
-def _broken_tunnels(node: Node) -> Iterator[Finding]:
+def _broken_tunnels(node: Node) -> Iterator[Fault]:
     # Raise `CannotCheck` unless ovs-vswitchd answers, because `bfd_status` is up to date only while it runs.
     _ = node.switch_version
     own = node.configured
@@ -290,23 +290,28 @@ def _broken_tunnels(node: Node) -> Iterator[Finding]:
         peer = own._replace(hostname="its peer", ips=frozenset([remote_of(tunnel)]))
         if Kind.ADDRESS_FAMILY in obstacles(own, peer):
             hosts = [own, *(own._replace(ips=frozenset([address])) for address in peers)]
-            yield finding_of(
+            yield from_catalogue(
                 tunnel_fault(Kind.ADDRESS_FAMILY, peer, own, hosts), f"{tunnel.name} leads to that address"
             )
         elif at < MAX_PEERS and (reason := _missing_route(node, tunnel)):
-            fix = (
-                command("ip", "route", "add", remote_of(tunnel), "via", Blank("GATEWAY"))
-                + "  # or correct the endpoint's prefix length"
+            fix = command(
+                "ip",
+                "route",
+                "add",
+                remote_of(tunnel),
+                "via",
+                Blank("GATEWAY"),
+                advice="or correct the endpoint's prefix length",
             )
-            yield Finding(f"there is no route to the tunnel peer {remote_of(tunnel)}", reason, fix)
+            yield host_fault(f"there is no route to the tunnel peer {remote_of(tunnel)}", reason, fix)
         elif error := tunnel.error:
-            yield Finding(f"the tunnel to {remote_of(tunnel)} could not be created", error, restart_switch(node))
+            yield host_fault(f"the tunnel to {remote_of(tunnel)} could not be created", error, restart_switch(node))
         elif gateway := _gateway_on_standby(tunnel):
             evidence = f"BFD is {DIAGNOSTICS[ADMINISTRATIVE].lower()} on {tunnel.name}"
-            yield Note(
+            yield host_note(
                 f"{gateway} is on standby after a restart",
                 evidence,
-                "ovs-appctl bfd/standby  # on that gateway; it ends by itself",
+                command("ovs-appctl", "bfd/standby", host="that gateway", advice="it ends by itself"),
             )
         elif tunnel.bfd_status.get("state", "up") != "up":
             yield _blocked(node, tunnel)
@@ -336,13 +341,13 @@ def _missing_route(node: Node, tunnel: vswitch.Interface) -> str:
     )
 
 
-def _blocked(node: Node, tunnel: vswitch.Interface) -> Finding:
+def _blocked(node: Node, tunnel: vswitch.Interface) -> Fault:
     """The finding for a tunnel on which BFD is down."""
     firewalls = (firewall_fault(node, tunnel, THIS_HOST, is_outgoing=is_outgoing) for is_outgoing in (True, False))
     fault = next(filter(None, firewalls), None) or silent(
         node, tunnel, f"BFD is {tunnel.bfd_status['state']} on {tunnel.name}"
     )
-    return finding_from(fault, peer=remote_of(tunnel))
+    return from_probe(fault, peer=remote_of(tunnel))
 
 
 def tunnels(node: Node) -> list[vswitch.Interface]:

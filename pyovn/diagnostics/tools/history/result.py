@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fault import Row
+from pyovn.catalogue.fix import Fix
 from pyovn.core.value import Value
 from pyovn.diagnostics.model.database.fetch import elements
 from pyovn.diagnostics.model.database.row_changes import change_lines, row_title
@@ -58,7 +59,7 @@ class History(Value, frozen=True):
     """If the result is `depends on hosts`, the latest transactions near the path, to which a host may have reacted."""
     owner: tuple[str, ...] = ()
     """The cloud that owns the changed rows, with its object."""
-    remedy: tuple[str, ...] = ()
+    remedy: tuple[Fix, ...] = ()
     """The commands that undo the causes."""
     advice: tuple[str, ...] = ()
     """The necessary change, if no command is known to be safe."""

@@ -7,7 +7,7 @@ from enum import IntEnum
 from typing import NamedTuple
 
 from pyovn.catalogue.placement import GATEWAYS
-from pyovn.catalogue.reports import decode
+from pyovn.catalogue.reports import unbound_ports
 from pyovn.diagnostics.engine.explain.result import Answer, Verdict
 from pyovn.diagnostics.model.database.fetch import Fetch
 from pyovn.diagnostics.model.network.errors import Unclear
@@ -151,11 +151,11 @@ class Trial:
         hosts: dict[str | None, sb.Chassis] = {row.uuid: row for row in southbound.rows(sb.Chassis).values()}
         places: dict[str, str | None] = {}
         for host in southbound.rows(sb.ChassisPrivate).values():
-            places |= {report.subject: host.chassis for report in decode(host.external_ids)}
+            places |= dict.fromkeys(unbound_ports(host.external_ids), host.chassis)
         found = {}
         for row in southbound.rows(sb.PortBinding).values():
             parent = self._bound.get(row.parent_port or "")
-            place = parent.chassis if parent else places.get(f"port:{row.logical_port}")
+            place = parent.chassis if parent else places.get(row.logical_port)
             if not row.chassis and place in hosts:
                 found[row.logical_port] = row, hosts[place]
         return found

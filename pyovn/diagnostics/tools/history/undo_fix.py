@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from pyovn.catalogue.fix import line_of
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.result import MAX_NAMES
@@ -48,7 +49,9 @@ def with_fix(
     after = trial.outcome(rows)
     line = request.undo_command(log, names)
     if after.grade < search.wanted:
-        return replace(history, advice=(f"{BY_HAND}; `{line}` is not enough: in a test copy, {after.sentence}",))
+        return replace(
+            history, advice=(f"{BY_HAND}; `{line_of(line)}` is not enough: in a test copy, {after.sentence}",)
+        )
     others = sum(1 for each in changes_between(present, rows) for _ in edits_of(each))
     others -= sum(len(cause.difference.edits) for cause in causes)
     effect = "the traffic passes in a test copy of the network" if after.grade is Grade.YES else _short_of_yes(after)
@@ -64,9 +67,10 @@ def with_untested_fix(history: History, request: Request, log: Log, cause: Cause
         return replace(history, owner=tuple(owners), advice=(next(iter(owners.values())).advice([]),))
     if cause.commit is None or not cause.commit.name:
         return replace(history, advice=(BY_HAND,))
+    line = request.undo_command(log, [cause.commit.name])
     return replace(
         history,
-        advice=(f"if the traffic has failed since then, try `{request.undo_command(log, [cause.commit.name])}`",),
+        advice=(f"if the traffic has failed since then, try `{line_of(line)}`",),
     )
 
 
@@ -108,7 +112,9 @@ def _with_side_effects(history: History, request: Request, trial: Trial) -> Hist
     opens, closes, is_harmful = side_effects(trial.preview.networks()[1], found.reachability, MAX_NAMES)
     history = replace(history, effect="; ".join((history.effect, *found.left_out)), opens=opens, closes=closes)
     if is_harmful:
-        return replace(history, remedy=(), advice=(f"{BY_HAND}; `{history.remedy[0]}` would close other traffic",))
+        return replace(
+            history, remedy=(), advice=(f"{BY_HAND}; `{line_of(history.remedy[0])}` would close other traffic",)
+        )
     return history
 
 

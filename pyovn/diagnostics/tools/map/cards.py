@@ -245,7 +245,7 @@ def _counts(place: Element) -> Iterator[str]:
 
 def _add_problems(card: Card, place: Element) -> None:
     problems = place.all_problems()
-    if mistakes := sum(not problem.is_idle for problem in problems):
+    if mistakes := sum(not problem.is_warning for problem in problems):
         card.classes.append("wrong")
         card.add_text("problem", [counted(mistakes, "problem")])
     elif problems:

@@ -17,6 +17,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import Any
 
+from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import labelled
 from pyovn.diagnostics.tools.map.canvas import ROOM, Canvas
 from pyovn.diagnostics.tools.map.cards import notes_of
@@ -28,7 +29,6 @@ from pyovn.diagnostics.tools.picture.layout import draw
 from pyovn.diagnostics.tools.picture.network import part
 from pyovn.diagnostics.tools.picture.picture import Element, Picture, RuleSet, ShownPort
 from pyovn.diagnostics.tools.picture.svg import svg
-from pyovn.northd.flow import Problem
 
 WINDOW_HEIGHT = 820
 """The height in pixels of a picture that needs no scrolling in a typical window."""
@@ -56,7 +56,7 @@ def content(parts: Parts, query: Mapping[str, str]) -> Content:
     common = {
         "counts": Counter[str](place.kind for place in parts.whole.places) + Counter(port=len(parts.ports)),
         "views": views,
-        "mistakes": sum(not problem.is_idle for problem in parts.whole.problems),
+        "mistakes": sum(not problem.is_warning for problem in parts.whole.problems),
         "by": "",
         "title": "",
         "notice": "",
@@ -165,7 +165,7 @@ def _drawn(parts: Parts, picture: Picture, image: str) -> Content:
     }
 
 
-def _problems(places: Iterable[Element], problems: Iterable[Problem] | None = None) -> list[Content]:
+def _problems(places: Iterable[Element], problems: Iterable[Fault] | None = None) -> list[Content]:
     """The given problems, or by default all problems of the boxes, each with the box at which it is marked."""
     # A port is in its host's box and in its switch's box. Hosts come first, so that the switch wins.
     ordered = sorted(places, key=lambda place: place.kind != "host")
@@ -173,13 +173,13 @@ def _problems(places: Iterable[Element], problems: Iterable[Problem] | None = No
     if problems is None:
         problems = where
     return [
-        {"text": each.text, "remedy": labelled(each.remedy), "idle": each.is_idle, "place": where.get(each, "")}
+        {"text": each.text, "remedy": labelled(each.fix), "idle": each.is_warning, "place": where.get(each, "")}
         for each in problems
     ]
 
 
 def _box(place: Element) -> Content:
-    problems = [{"text": problem.text, "idle": problem.is_idle} for problem in place.all_problems()]
+    problems = [{"text": problem.text, "idle": problem.is_warning} for problem in place.all_problems()]
     return {"kind": place.kind, "title": place.title, "notes": notes_of(place), "problems": problems}
 
 

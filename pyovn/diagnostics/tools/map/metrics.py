@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.tools.picture.picture import Picture
-from pyovn.northd.flow import Problem
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb, sb, vswitch
 
@@ -126,8 +126,8 @@ def _network(network: Picture) -> Iterator[Metric]:
     yield _problems(network.problems)
 
 
-def _problems(problems: Sequence[Problem]) -> Metric:
-    found = Counter((problem.table, "idle" if problem.is_idle else "mistake") for problem in problems)
+def _problems(problems: Sequence[Fault]) -> Metric:
+    found = Counter((problem.table, "idle" if problem.is_warning else "mistake") for problem in problems)
     samples = [({"table": table, "kind": kind}, found[table, kind]) for table, kind in sorted(found)] or [
         ({"table": "", "kind": ""}, 0)
     ]

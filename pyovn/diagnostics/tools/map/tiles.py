@@ -44,7 +44,7 @@ def _tile(group: Group, view: dict[str, str]) -> dict[str, Any]:
         "places": [] if group.kind in OWNERS else [place.id for place in group.members],
         "counts": {"switch": len(switches), "port": len(ports)},
         "down": sum(port.state == "down" for port in ports),
-        "mistakes": sum(not problem.is_idle for problem in problems),
+        "mistakes": sum(not problem.is_warning for problem in problems),
     }
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping, Sequence
 
-from pyovn.catalogue.fix import is_testable
+from pyovn.catalogue.fix import is_testable, line_of
 from pyovn.core.printable import printable
 from pyovn.diagnostics.engine.explain.result import Answer, Hop
 from pyovn.diagnostics.model.database.fetch import fetch_in
@@ -110,7 +110,7 @@ class View:
             "stop": last[-1] if last else "",
             "row": f"{result.row.table} {result.row.name}, column {result.row.column}" if result.row else "",
             "uuid": result.row.uuid if result.row else "",
-            "remedy": result.remedy,
+            "remedy": list(map(line_of, result.remedy)),
             "depends": result.depends,
             "notes": [note for note in dict.fromkeys(notes) if note],
             "owner": result.owner,

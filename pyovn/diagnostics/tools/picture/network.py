@@ -7,6 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_interface
 
+from pyovn.catalogue.fault import Fault
 from pyovn.core.listing import counted
 from pyovn.diagnostics.model.clouds.known import is_never_bound, tenant
 from pyovn.diagnostics.model.database.fetch import fetch_in
@@ -15,7 +16,6 @@ from pyovn.diagnostics.model.endpoints.problems import with_owners_fixes, with_r
 from pyovn.diagnostics.tools.picture.links import JOINTS, NETWORK, links
 from pyovn.diagnostics.tools.picture.picture import SEVERAL, Element, Link, Picture, ShownPort, State
 from pyovn.diagnostics.tools.picture.rules import Rules
-from pyovn.northd.flow import Problem
 from pyovn.ovsdb.store import Store
 from pyovn.packet.address_list import split_words
 from pyovn.schemas import nb, sb
@@ -27,15 +27,15 @@ OWNED = ("qos_rules", "nat", "policies", "static_routes", "forwarding_groups")
 BOUND = ("", "virtual", "external")
 """Types of ports that are bound to one host."""
 
-Faults = Mapping[str, Sequence[Problem]]
+Faults = Mapping[str, Sequence[Fault]]
 """Problems by the uuid of their row."""
 
 
-def picture(northbound: Store, southbound: Store | None, problems: Sequence[Problem] = ()) -> Picture:
+def picture(northbound: Store, southbound: Store | None, problems: Sequence[Fault] = ()) -> Picture:
     """The whole network; without a southbound database, there are no hosts."""
     if problems:
         problems = with_readable_names(list(with_owners_fixes(problems, northbound, southbound)), fetch_in(northbound))
-    faults = defaultdict[str, list[Problem]](list)
+    faults = defaultdict[str, list[Fault]](list)
     for problem in problems:
         faults[problem.uuid].append(problem)
     hosts = _Hosts(southbound)
@@ -224,7 +224,7 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: D
         )
 
 
-def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator[Problem]:
+def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator[Fault]:
     """The problems of a switch or router, and of the rows in its `OWNED` columns."""
     if not faults:
         return

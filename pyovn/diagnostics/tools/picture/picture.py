@@ -6,9 +6,9 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Literal, NamedTuple, TypeVar
 
+from pyovn.catalogue.fault import Fault
 from pyovn.core.listing import counted, some_of
 from pyovn.diagnostics.tools.picture.matches import shortened
-from pyovn.northd.flow import Problem
 
 Kind = Literal["physical network", "switch", "router", "host"]
 State = Literal["up", "down", "disabled", "unknown"]
@@ -29,7 +29,7 @@ class ShownPort(NamedTuple):
     host: str
     """The title of the host that it is bound to; empty if there is none."""
     state: State
-    problems: tuple[Problem, ...] = ()
+    problems: tuple[Fault, ...] = ()
     project: str = ""
     """The OpenStack project that owns the port."""
     namespace: str = ""
@@ -44,7 +44,7 @@ class Rule(NamedTuple):
     uuid: str
     title: str
     detail: str
-    problems: tuple[Problem, ...] = ()
+    problems: tuple[Fault, ...] = ()
 
 
 class RuleSet(NamedTuple):
@@ -55,7 +55,7 @@ class RuleSet(NamedTuple):
     title: str
     """Empty for rules that are attached directly to the switch or router."""
     rules: tuple[Rule, ...]
-    problems: tuple[Problem, ...] = ()
+    problems: tuple[Fault, ...] = ()
     """The problems of all its rules."""
 
 
@@ -69,7 +69,7 @@ class Element(NamedTuple):
     notes: tuple[str, ...] = ()
     """Further facts: networks, gateways, tunnel endpoints."""
     ports: tuple[ShownPort, ...] = ()
-    problems: tuple[Problem, ...] = ()
+    problems: tuple[Fault, ...] = ()
     rules: tuple[RuleSet, ...] = ()
     keywords: tuple[str, ...] = ()
     """Words that can be searched for but are not drawn: the row's own name, and a router's own and external NAT
@@ -80,7 +80,7 @@ class Element(NamedTuple):
     dhcp_subnets: tuple[str, ...] = ()
     """The subnets of the DHCP options of a switch's ports. They are known even if the switch has no router."""
 
-    def all_problems(self) -> list[Problem]:
+    def all_problems(self) -> list[Fault]:
         """The problems of the box, and of its ports, ACLs and load balancers."""
         of_ports = [problem for port in self.ports for problem in port.problems]
         of_rules = [problem for rule_set in self.rules for problem in rule_set.problems]
@@ -103,7 +103,7 @@ class Picture(NamedTuple):
 
     places: tuple[Element, ...]
     links: tuple[Link, ...]
-    problems: tuple[Problem, ...] = ()
+    problems: tuple[Fault, ...] = ()
     """All problems, including those that belong to no box."""
     pinned: frozenset[str] = frozenset()
     """The names of ports, and the uuids of ACLs and load balancers, that get their own line even if their box
@@ -117,7 +117,7 @@ class Line(NamedTuple):
     title: str
     detail: str
     state: State | RuleKind
-    problems: tuple[Problem, ...] = ()
+    problems: tuple[Fault, ...] = ()
     port: str = ""
     """The logical port's name; empty if the line summarizes several ports."""
     uuid: str = ""

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 
+from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.model.endpoints.directory import Directory
 from pyovn.diagnostics.tools.picture.picture import Rule, RuleKind, RuleSet
-from pyovn.northd.flow import Problem
 from pyovn.ovsdb.row import Ref
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb
@@ -16,7 +16,7 @@ from pyovn.schemas import nb
 class Rules:
     """Finds the ACLs and load balancers of each switch and router. `faults` maps a row's UUID to its problems."""
 
-    def __init__(self, store: Store, faults: Mapping[str, Sequence[Problem]], names: Directory) -> None:
+    def __init__(self, store: Store, faults: Mapping[str, Sequence[Fault]], names: Directory) -> None:
         self._store = store
         self._faults = faults
         self._names = names

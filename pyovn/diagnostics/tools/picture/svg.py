@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from html import escape
 from itertools import accumulate
 
+from pyovn.catalogue.fault import Fault
 from pyovn.core.printable import printable
 from pyovn.diagnostics.tools.picture.layout import (
     GAP,
@@ -28,7 +29,6 @@ from pyovn.diagnostics.tools.picture.layout import (
     letters,
 )
 from pyovn.diagnostics.tools.picture.picture import Line
-from pyovn.northd.flow import Problem
 
 PADDING = 12
 DOT = 4
@@ -164,11 +164,11 @@ def _line(line: Line, width: int, y: int) -> str:
     return "".join(parts)
 
 
-def grade(problems: Sequence[Problem]) -> str:
+def grade(problems: Sequence[Fault]) -> str:
     """The CSS class of an element with these problems."""
     if not problems:
         return ""
-    return " idle" if all(problem.is_idle for problem in problems) else " wrong"
+    return " idle" if all(problem.is_warning for problem in problems) else " wrong"
 
 
 def _mark(x: int, y: int) -> str:

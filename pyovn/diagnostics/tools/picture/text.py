@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 
+from pyovn.catalogue.fault import Fault
 from pyovn.core.printable import printable
 from pyovn.diagnostics.tools.picture.picture import Element, Picture, limit_of, lines
 from pyovn.diagnostics.tools.picture.tree import Trees, trees
-from pyovn.northd.flow import Problem
 
 BOLD = "\x1b[1m"
 DIM = "\x1b[2m"
@@ -77,5 +77,5 @@ def _place(place: Element, limit: int, indent: Indent, paint: Paint) -> Iterator
         yield from (f"{rest}  {_warning(problem, paint)}" for problem in line.problems)
 
 
-def _warning(problem: Problem, paint: Paint) -> str:
-    return paint(YELLOW if problem.is_idle else RED, f"! {printable(problem.text)}")
+def _warning(problem: Fault, paint: Paint) -> str:
+    return paint(YELLOW if problem.is_warning else RED, f"! {printable(problem.text)}")

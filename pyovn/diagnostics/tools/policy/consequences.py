@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.catalogue.fault import Fault, by_row
 from pyovn.catalogue.fix import labelled
 from pyovn.core.value import Value
 from pyovn.diagnostics.model.network.words import in_order, place
@@ -9,7 +10,6 @@ from pyovn.diagnostics.model.outside.zones import all_remote_ports
 from pyovn.diagnostics.tools.policy.dependencies import Dependency
 from pyovn.diagnostics.tools.policy.difference import Comparison, FlowText, TrafficChange, flow_difference
 from pyovn.diagnostics.tools.policy.preview import Preview
-from pyovn.northd.flow import Problem
 
 CHANGED = "changed"
 MAX_STEPS = 300_000
@@ -78,7 +78,7 @@ class Consequences(Value, frozen=True):
 
 def consequences(
     preview: Preview,
-    known: set[Problem] | None,
+    known: set[Fault] | None,
     max_steps: int | None,
     *,
     unusual: bool = True,
@@ -98,7 +98,7 @@ def consequences(
         for flow in sorted(some, key=lambda flow: (not flow.is_for_row, flow))
     )
     problems = (
-        tuple(NewProblem(each.text, labelled(each.remedy)) for each in sorted(preview.problems() - known))
+        tuple(NewProblem(each.text, labelled(each.fix)) for each in by_row(preview.problems() - known))
         if known is not None
         else ()
     )

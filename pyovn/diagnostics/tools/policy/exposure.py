@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import product
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fault import Fault
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.comparison.on_path import out_of_step_between
 from pyovn.diagnostics.engine.explain.verdict import NO, verdict_after
@@ -127,9 +127,7 @@ def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Expo
                 yield Arrival(attack, ends, target, packets.copy(boxes), doubt or DATAPATHS)
 
 
-def ways_not_followed(
-    network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms
-) -> Iterator[Evidence]:
+def ways_not_followed(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms) -> Iterator[Fault]:
     """The things that pyovn does not understand, and that may let further packets of the senders arrive."""
     for ipv6 in (False, True):
         if attack := _attack(network, senders, targets, terms, ipv6):
@@ -137,7 +135,7 @@ def ways_not_followed(
     yield from out_of_step_between(network, list(senders), list(targets))
 
 
-def _not_understood(attack: Attack) -> list[Evidence]:
+def _not_understood(attack: Attack) -> list[Fault]:
     reasons = not_understood(attack.context)
     return [replace(each, packets=tuple(box[: headers.DIMENSIONS] for box in each.packets)) for each in reasons]
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
+from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.releases import upgrade_in_copy
 from pyovn.diagnostics.model.database.fetch import Fetch, fetch_in, hiding, undone
 from pyovn.diagnostics.model.database.forks import OWN_OPTIONS, fork_of, marked_as_unpatched
@@ -20,7 +21,6 @@ from pyovn.diagnostics.tools.policy.upstream import misread, own_flows, without_
 from pyovn.logical.uses import match_uses
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.northd.contents import WITHOUT_PORTS
-from pyovn.northd.flow import Problem
 from pyovn.northd.northd import Northd
 from pyovn.northd.problems.contents import SHOWN
 from pyovn.northd.problems.finder import in_release
@@ -218,7 +218,7 @@ class Preview:
         self._unread.clear()
         self.northbound, self.southbound = _net(self.northbound), _net(self.southbound)
 
-    def problems(self) -> set[Problem]:
+    def problems(self) -> set[Fault]:
         """The findings of `ovn-nbctl problems`, except for unclaimed gateways, because a copy has no hosts that could
         claim them.
         """

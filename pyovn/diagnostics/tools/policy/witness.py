@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.engine.explain.depends import deciding_rows
 from pyovn.diagnostics.engine.explain.example import Example
 from pyovn.diagnostics.engine.explain.packet_trace import Leg, tables_passed
@@ -211,7 +211,7 @@ class Witness(NamedTuple):
             depends=tuple(dict.fromkeys(depends)),
             packet=self.microflow(),
         )
-        return undecided_by(answer, Evidence(arrival.doubt)) if arrival.doubt else answer
+        return undecided_by(answer, Fault(arrival.doubt)) if arrival.doubt else answer
 
     def _trace(self) -> Leg:
         """Send this packet alone, and record its tables. The result has only the path, and no addresses."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import NamedTuple, Protocol
 
+from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.model.network.addresses import PortAddress
-from pyovn.diagnostics.tools.probe.fault import Fault
 
 
 class Pattern(NamedTuple):

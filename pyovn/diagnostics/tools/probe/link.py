@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import command
 from pyovn.diagnostics.model.network.addresses import PortAddress
-from pyovn.diagnostics.tools.probe.fault import Fault
 from pyovn.diagnostics.tools.probe.host import Card, LearnedMac, Uplink, Watched
 from pyovn.diagnostics.tools.probe.packets import NeighborQuery
 from pyovn.diagnostics.tools.probe.session import SHORT_WAITS_S, Session, Trial
@@ -69,7 +69,7 @@ def second_owner(session: Session, link: Link) -> Fault | None:
         f"another machine on the physical network {link.uplink.network} has the address {link.sender} of {link.port}"
     )
     evidence = f"{other} answers {trial.probe.title} for it on {link.uplink.title}"
-    return Fault(problem, evidence, advice=f"give the machine with the MAC address {other} another IP address")
+    return Fault(problem, evidence=evidence, advice=f"give the machine with the MAC address {other} another IP address")
 
 
 def _devices(uplink: Uplink) -> list[Watched]:
@@ -105,7 +105,9 @@ def _stale(link: Link, trial: Trial) -> Fault | None:
         f"{format_mac(link.learned.mac)}"
     )
     evidence = f"{format_mac(trial.reply.mac)} answers {trial.probe.title} for that address"
-    return Fault(problem, evidence, command("ovn-sbctl", "destroy", "MAC_Binding", link.learned.uuid))
+    return Fault(
+        problem, evidence=evidence, remedy=(command("ovn-sbctl", "destroy", "MAC_Binding", link.learned.uuid),)
+    )
 
 
 def _unanswered(link: Link, own: Trial, by_card: Trial | None) -> Fault:
@@ -116,16 +118,21 @@ def _unanswered(link: Link, own: Trial, by_card: Trial | None) -> Fault:
         problem = f"the bridge {bridge} does not pass frames on to the physical network {uplink.network}"
         evidence = f"{request} from {link.port} leaves by none of its devices"
         return Fault(
-            problem, evidence, advice=f"check the ports, VLAN settings and flows of {bridge}", is_in_switch=True
+            problem,
+            evidence=evidence,
+            advice=f"check the ports, VLAN settings and flows of {bridge}",
+            is_in_switch=True,
         )
     if by_card and by_card.reply:
         mac = format_mac(own.probe.source.mac)
         problem = f"the physical network {uplink.network} does not accept the MAC address {mac} of {link.port}"
         evidence = f"{request} on {uplink.title} is answered from the card's own MAC address, but not from that one"
         return Fault(
-            problem, evidence, advice="allow further MAC addresses on the hypervisor's or the physical switch's port"
+            problem,
+            evidence=evidence,
+            advice="allow further MAC addresses on the hypervisor's or the physical switch's port",
         )
     vlan = next((card.entrance.vlan for card in uplink.cards), 0)
     carried = f"VLAN {vlan}" if vlan else "untagged frames"
     advice = f"check that {link.neighbor} is up, and that the physical network carries {carried} to it"
-    return Fault(f"{link.title} does not answer", f"{request} on {uplink.title} got no reply", advice=advice)
+    return Fault(f"{link.title} does not answer", evidence=f"{request} on {uplink.title} got no reply", advice=advice)

@@ -4,12 +4,12 @@ hops.
 
 from __future__ import annotations
 
-from pyovn.catalogue.fix import command
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import command, line_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.network.addresses import PortAddress
 from pyovn.diagnostics.model.network.words import called
-from pyovn.diagnostics.tools.probe.fault import Fault
 from pyovn.diagnostics.tools.probe.host import Tunnel, Uplink, VmPort
 from pyovn.diagnostics.tools.probe.link import Link, probe_link, second_owner
 from pyovn.diagnostics.tools.probe.local_path import LocalPath, outer_peer
@@ -100,7 +100,7 @@ class Locator:
             return Outcome(
                 LOCATED,
                 f"the next hop {hop.address} of {called(hop.router_port)} does not answer the router",
-                advice=advice,
+                advice=line_of(advice),
             )
         return self._dropped_here("the probe")
 
@@ -116,7 +116,9 @@ class Locator:
                 problem = f"the physical network delivers the packets to {self._host.name} in another VLAN"
                 evidence = f"they arrive {self._path.where_from(arrival)}, and should have {_tag(card.entrance.vlan)}"
                 return Fault(
-                    problem, evidence, advice=f"correct the VLAN settings of the physical switch's port for {card.name}"
+                    problem,
+                    evidence=evidence,
+                    advice=f"correct the VLAN settings of the physical switch's port for {card.name}",
                 )
         return None
 
@@ -276,7 +278,9 @@ class Locator:
         )
         evidence = f"{neighbor} answers a small ping, and not one of that size"
         return Fault(
-            problem, evidence, advice=f"give every device on that way the MTU {size}, or give the VMs a smaller one"
+            problem,
+            evidence=evidence,
+            advice=f"give every device on that way the MTU {size}, or give the VMs a smaller one",
         )
 
     def answers_ping(self, target: PortAddress, size: int) -> bool:
@@ -297,9 +301,11 @@ def narrow_device(name: str, vm: VmPort, size: int) -> Fault | None:
     evidence = f"{device} has the MTU {vm.device_mtu}"
     if vm.mtu < size:
         return Fault(
-            problem, evidence, advice=f"give {name} and its device the MTU {size}, or give the other VMs a smaller one"
+            problem,
+            evidence=evidence,
+            advice=f"give {name} and its device the MTU {size}, or give the other VMs a smaller one",
         )
-    return Fault(problem, evidence, command("ip", "link", "set", device, "mtu", vm.mtu))
+    return Fault(problem, evidence=evidence, remedy=(command("ip", "link", "set", device, "mtu", vm.mtu),))
 
 
 def _narrow_card(uplink: Uplink, size: int) -> Fault | None:
@@ -307,7 +313,7 @@ def _narrow_card(uplink: Uplink, size: int) -> Fault | None:
         if 0 < card.mtu < size:
             problem = f"packets of {size} bytes do not fit through the uplink of {uplink.entrance.bridge}"
             fix = command("ip", "link", "set", card.name, "mtu", size, advice=f"or set the MTU {card.mtu} in the VMs")
-            return Fault(problem, f"{card.name} has the MTU {card.mtu}", fix)
+            return Fault(problem, evidence=f"{card.name} has the MTU {card.mtu}", remedy=(fix,))
     return None
 
 

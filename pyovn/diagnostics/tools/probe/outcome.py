@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Fate
+from pyovn.catalogue.fault import Fate, Fault
+from pyovn.catalogue.fix import Fix, line_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
 from pyovn.diagnostics.engine.explain.result import OTHER_ZONE, Answer
 from pyovn.diagnostics.engine.explain.verdict import NO, UNCONFIRMED, YES, judged
-from pyovn.diagnostics.tools.probe.fault import Fault
 
 ANSWERED = Fate.ARRIVES
 LOCATED = Fate.LOST
@@ -22,7 +22,7 @@ class Outcome(NamedTuple):
     """`ANSWERED`, `LOCATED` or `UNLOCATED`; None if the probes add nothing to the prediction."""
     sentence: str = ""
     """The first line of the answer. If the probe is `ANSWERED`, only an addition to it."""
-    fix: str = ""
+    fix: Fix | None = None
     advice: str = ""
     wait_on: Sequence[str] = ()
     """The hosts on which the same command can show more."""
@@ -31,7 +31,8 @@ class Outcome(NamedTuple):
 
 
 def located(fault: Fault, wait_on: Sequence[str] = ()) -> Outcome:
-    return Outcome(LOCATED, fault.problem, fault.fix, fault.advice, wait_on, fault.is_in_switch)
+    advice = line_of(fault.next_step) if fault.next_step else fault.advice
+    return Outcome(LOCATED, fault.sentence, fault.fix, advice, wait_on, fault.is_in_switch)
 
 
 def with_outcome(predicted: Answer, outcome: Outcome, result: ProbeResult) -> Answer:
@@ -40,18 +41,16 @@ def with_outcome(predicted: Answer, outcome: Outcome, result: ProbeResult) -> An
     if outcome.fate is None:
         return answer
     if outcome.fate is ANSWERED and predicted.verdict is NO:
-        disagreement = Evidence(
-            "the probe is answered, although the databases say that the traffic fails", fate=UNLOCATED
-        )
+        disagreement = Fault("the probe is answered, although the databases say that the traffic fails", fate=UNLOCATED)
         return _overturned(answer, disagreement)
     if outcome.fate is ANSWERED:
         return _confirmed(answer, outcome.sentence)
-    fixes: tuple[str, ...] = (outcome.fix,) if outcome.fix else ()
+    fixes: tuple[Fix, ...] = (outcome.fix,) if outcome.fix else ()
     advice = [outcome.advice] if outcome.advice else []
     if outcome.is_in_switch and predicted.verdict is UNCONFIRMED and predicted.remedy:
         fixes = predicted.remedy
         advice = []
-    answer = _overturned(answer, Evidence(outcome.sentence, remedy=fixes, fate=outcome.fate))
+    answer = _overturned(answer, Fault(outcome.sentence, remedy=fixes, fate=outcome.fate))
     if result.wait_on:
         advice.append(
             f"to follow the probe, start `{result.command}` on {' and on '.join(result.wait_on)}, and "
@@ -62,7 +61,7 @@ def with_outcome(predicted: Answer, outcome: Outcome, result: ProbeResult) -> An
     return replace(answer, advice=tuple(advice))
 
 
-def _overturned(answer: Answer, evidence: Evidence) -> Answer:
+def _overturned(answer: Answer, evidence: Fault) -> Answer:
     notes = answer.notes
     if not answer.reached:
         notes = (f"according to the databases: {answer.sentence}", *notes)

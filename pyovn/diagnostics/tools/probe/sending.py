@@ -334,7 +334,7 @@ class Sender:
         if not has_shrunk:
             return located(fault)
         sentence = (
-            f"{fault.problem}; the sender is told to use smaller ones, but the target's large packets may be lost"
+            f"{fault.sentence}; the sender is told to use smaller ones, but the target's large packets may be lost"
         )
         return Outcome(UNLOCATED, sentence, fault.fix, fault.advice)
 

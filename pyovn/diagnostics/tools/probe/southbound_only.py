@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from ipaddress import ip_network
 from typing import Any, TypeVar
 
-from pyovn.catalogue.evidence import Evidence, lost_if
+from pyovn.catalogue.fault import Fault, lost_if
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.explain.result import Answer
@@ -84,7 +84,7 @@ def without_rows(question: Question, answer: Answer, *, is_pair: bool) -> Answer
     bare = Answer(answer.source, answer.destination, answer.traffic, "", answer.way, answer.back, verdict=YES)
     sentence = "the logical flows alone do not show that the traffic passes"
     refusals = _refusals(question) if is_pair else []
-    evidence = Evidence(refusals[0] if refusals else sentence, fate=lost_if(refusals))
+    evidence = Fault(refusals[0] if refusals else sentence, fate=lost_if(refusals))
     return replace(judged(bare, [evidence]), advice=(ASK_CENTRAL,))
 
 

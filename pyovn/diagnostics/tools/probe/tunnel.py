@@ -11,8 +11,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.model.network.addresses import text_of
-from pyovn.diagnostics.tools.probe.fault import Fault
 from pyovn.diagnostics.tools.probe.host import Entrance, ProbeHost, RouterPing, Tunnel, Watched
 from pyovn.diagnostics.tools.probe.packets import Ping
 from pyovn.diagnostics.tools.probe.session import HOP_MARK, SHORT_WAITS_S, Session, Trial, from_vm
@@ -109,4 +109,6 @@ def dropped_on_arrival(host: ProbeHost, tunnel: Tunnel) -> Fault:
     """The fault if a tunnel's packets arrive and get no further, for no reason that the host shows."""
     problem = f"{host.name} drops the packets that arrive through the tunnel from {tunnel.host}"
     evidence = f"they are seen on {'/'.join(tunnel.devices)}, but the switch does not pass them on"
-    return Fault(problem, evidence, advice=f"check the firewall, rp_filter and the OpenFlow flows of {host.name}")
+    return Fault(
+        problem, evidence=evidence, advice=f"check the firewall, rp_filter and the OpenFlow flows of {host.name}"
+    )

@@ -5,8 +5,8 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Collection, Sequence
 
-from pyovn.catalogue.evidence import Evidence
-from pyovn.catalogue.fix import is_testable, notes_of
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import Fix, is_testable, notes_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.from_words import answer_to
 from pyovn.diagnostics.engine.explain.result import MAX_NAMES, Answer, Leads, Suggestion, Verdict
@@ -60,7 +60,7 @@ def _passes(copy: Copy, leads: Leads, *, on_hosts: bool) -> Answer | None:
     return after if is_yes and not leads.misses_target(after) else None
 
 
-def _passes_after(fixes: Sequence[str], copy: Copy, leads: Leads, *, on_hosts: bool) -> Answer | None:
+def _passes_after(fixes: Sequence[Fix], copy: Copy, leads: Leads, *, on_hosts: bool) -> Answer | None:
     if copy.apply(fixes, copy.preview):
         return None
     return _passes(copy, leads, on_hosts=on_hosts)
@@ -87,7 +87,7 @@ def _with_working_alternative(answer: Answer, leads: Leads, copy: Copy) -> Answe
     return answer
 
 
-def _with_suggestion(answer: Answer, after: Answer, removal: Evidence, copy: Copy) -> Answer:
+def _with_suggestion(answer: Answer, after: Answer, removal: Fault, copy: Copy) -> Answer:
     """The answer with a removal that has let the traffic pass in the copy."""
     assert removal.row is not None
     copy.progress("looking for other traffic that the removal opens or closes")

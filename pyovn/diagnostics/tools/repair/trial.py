@@ -12,7 +12,7 @@ from contextlib import suppress
 from ipaddress import ip_network
 from typing import NamedTuple, TypeAlias
 
-from pyovn.catalogue.fix import Fix, is_testable, notes_of
+from pyovn.catalogue.fix import Fix, is_testable, line_of, notes_of
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.outdated import NOT_COMPILED
@@ -34,7 +34,7 @@ MAX_SERVERS = 16
 ONLY_THIS_ZONE = "; other traffic was compared only in this zone"
 
 
-Apply: TypeAlias = Callable[[Sequence[str], Preview], str]
+Apply: TypeAlias = Callable[[Sequence[Fix], Preview], str]
 """Writes the rows that some commands would cause, and returns the error if there is one."""
 
 
@@ -101,7 +101,7 @@ def _waiting_for_northd(original: Answer) -> Answer:
 
 
 class _Repair(NamedTuple):
-    commands: tuple[str, ...]
+    commands: tuple[Fix, ...]
     after: Answer
     """The answer in the copy after the commands, without the hosts."""
     assumptions: list[str]
@@ -113,7 +113,7 @@ class _Repair(NamedTuple):
 def _apply_until_repaired(original: Answer, copy: Copy) -> _Repair:
     """Apply the fix and ask again, as long as that brings a new fix. One fault can hide the next."""
     preview = copy.preview
-    commands = list[str]()
+    commands = list[Fix]()
     assumptions = list[str]()
     answer = original
     error = ""
@@ -132,7 +132,7 @@ def _apply_until_repaired(original: Answer, copy: Copy) -> _Repair:
         except Unclear as unclear:
             answer = replace(original, sentence=str(unclear), remedy=())
 
-    if not all(isinstance(command, Fix) and command.is_nbctl for command in commands):
+    if not all(command.is_nbctl for command in commands):
         assumptions.append("the cloud writes the expected rows")
     return _Repair(tuple(dict.fromkeys(commands)), answer, assumptions, error)
 
@@ -171,7 +171,7 @@ def _effect_of_success(after: Answer, assumed: Sequence[str]) -> str:
 
 def _withhold_fix(found: Answer, effect: str) -> Answer:
     """The answer with advice in place of the commands that have failed their test."""
-    commands = " and ".join(f"`{each}`" for each in found.remedy)
+    commands = " and ".join(f"`{line_of(each)}`" for each in found.remedy)
     advice = (
         f"no command has passed the test; decide by its effect whether this is the change that you want: {commands}"
     )

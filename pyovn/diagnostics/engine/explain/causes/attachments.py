@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.entries import with_entry
-from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.catalogue.fix import Blank, Fix, Guess
 from pyovn.catalogue.hosts import runs_controller
 from pyovn.catalogue.uplinks import missing_localnet, without_transit_gateway
@@ -47,7 +47,7 @@ from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 
 
-def _faulty(question: Question, switch: Datapath, option: str) -> Evidence | None:
+def _faulty(question: Question, switch: Datapath, option: str) -> Fault | None:
     """The first fault of a switch's ports that have this option."""
     return next(
         (
@@ -60,7 +60,7 @@ def _faulty(question: Question, switch: Datapath, option: str) -> Evidence | Non
     )
 
 
-def cut_off(question: Question, leg: Leg) -> Evidence | None:
+def cut_off(question: Question, leg: Leg) -> Fault | None:
     """The cause if the receiver's subnet has no router, so that no route can lead to it."""
     port = question.receiver(leg)
     address = leg.seen_destination
@@ -81,7 +81,7 @@ def cut_off(question: Question, leg: Leg) -> Evidence | None:
     return without_router(question, port, address)
 
 
-def unattached(question: Question, leg: Leg, port: LogicalPort) -> Evidence | None:
+def unattached(question: Question, leg: Leg, port: LogicalPort) -> Fault | None:
     """The cause if a router port has no peer."""
     network = question.network
     peer = question.network.peer(port)
@@ -95,7 +95,7 @@ def unattached(question: Question, leg: Leg, port: LogicalPort) -> Evidence | No
     return cut_off(question, leg) or unlinked(question, row)
 
 
-def without_router(question: Question, port: LogicalPort, address: str) -> Evidence:
+def without_router(question: Question, port: LogicalPort, address: str) -> Fault:
     """Explain which part of the link between a port's switch and a router is missing."""
     switch = question.network.datapath(port.datapath)
     name = called(switch)
@@ -119,7 +119,7 @@ def without_router(question: Question, port: LogicalPort, address: str) -> Evide
         return unlinked(question, free[0], switch)
     need = Connect(port, address, question.goal.port if port is question.start.port else question.start.port)
     remedy = _new_link(question, switch, subnet).but(need=need)
-    return Evidence(f"switch {name} has no router", Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
+    return Fault(f"switch {name} has no router", Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
 
 
 def _new_link(question: Question, switch: Datapath, subnet: Subnet) -> Fix:
@@ -161,7 +161,7 @@ def _router_beyond(question: Question) -> str:
     return Blank("ROUTER", [row.name for row in question.northbound.where(nb.LogicalRouter, columns="name")])
 
 
-def behind_disabled_router(question: Question, port: LogicalPort) -> Iterator[Evidence]:
+def behind_disabled_router(question: Question, port: LogicalPort) -> Iterator[Fault]:
     """The causes if routers of a port's switch are disabled."""
     for side in sides_of(question, port.datapath):
         row = question.northbound.named(nb.LogicalRouterPort, SwitchPortOptions.router_port(side.options))
@@ -169,7 +169,7 @@ def behind_disabled_router(question: Question, port: LogicalPort) -> Iterator[Ev
             yield cause
 
 
-def unannounced_router(question: Question, leg: Leg) -> Iterator[Evidence]:
+def unannounced_router(question: Question, leg: Leg) -> Iterator[Fault]:
     """The cause if a packet enters a transit switch of ovn-ic from a router that has no gateway chassis there.
 
     The other zone may still have another way back.
@@ -235,7 +235,7 @@ def _router_ports(question: Question, sides: list[LogicalPort]) -> list[nb.Logic
     )
 
 
-def without_localnet(question: Question, switch: Datapath) -> Evidence:
+def without_localnet(question: Question, switch: Datapath) -> Fault:
     """Explain why a switch does not reach a physical network."""
     mistyped = (
         _faulty(question, switch, SwitchPortOptions.router_port) if question.network.localnets(switch.uuid) else None
@@ -244,7 +244,7 @@ def without_localnet(question: Question, switch: Datapath) -> Evidence:
         return found
     for port in question.network.localnets(switch.uuid):
         fact = f"{port.name} does not have the address unknown, so its switch sends no unicast to the physical network"
-        return Evidence(
+        return Fault(
             fact,
             Row("Logical_Switch_Port", port.name, "addresses"),
             (nbctl("lsp-set-addresses", port.name, *with_entry(port.configured_addresses, "unknown")),),

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.catalogue.fix import Blank, Guess
+from pyovn.catalogue.fault import Fate, Fault, Row
+from pyovn.catalogue.fix import Blank, Fix, Guess
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.health_checks import unprobed
 from pyovn.diagnostics.engine.explain.causes.outside import by_nat, without_gateway
@@ -58,28 +58,28 @@ def _requested_vip(question: Question) -> str:
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
 
 
-def without_backend(question: Question, leg: Leg, last: TraceStep) -> Evidence:
+def without_backend(question: Question, leg: Leg, last: TraceStep) -> Fault:
     """The cause for a VIP whose backends are missing or all offline."""
     row = question.northbound.hinted(nb.LoadBalancer, last.hint)
     if row is None:
-        return Evidence(f"a load balancer rejects it: {last.match}")
+        return Fault(f"a load balancer rejects it: {last.match}")
 
     vips = _vips(question, row)
     vip = max(vips, key=lambda vip: vip.endswith(f":{question.traffic.port}"), default="")
     culprit = _vips_row(question, row)
     if backends := vips.get(vip):
         fact = f"health checks say that all backends of {balancer_title(question, row)} are offline: {backends}"
-        return unprobed(question, row, fact) or Evidence(fact, culprit)
+        return unprobed(question, row, fact) or Fault(fact, culprit)
 
     fact = f"{balancer_title(question, row)} has no backends for {vip}"
     is_literal = vip in row.vips and not row.vips[vip]
     if not is_literal:
-        return Evidence(fact, culprit)
+        return Fault(fact, culprit)
     remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, Blank("IP:PORT"), need=AddBackend())
-    return Evidence(fact, culprit, (remedy,))
+    return Fault(fact, culprit, (remedy,))
 
 
-def empty_template(question: Question, leg: Leg) -> Evidence | None:
+def empty_template(question: Question, leg: Leg) -> Fault | None:
     """The cause if a load balancer has not translated a packet, because its variable for the backends is empty."""
     for step in leg.tables:
         if step.stage in STAGES and _lists_no_backend(step):
@@ -92,7 +92,7 @@ def _lists_no_backend(step: TraceStep) -> bool:
     return actions.calls("backends") and any(not action.backends for action in actions.of(CtLb))
 
 
-def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.LoadBalancer]) -> Evidence | None:
+def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.LoadBalancer]) -> Fault | None:
     """The cause if one of these load balancers serves the packet's L4 port, but a template variable is wrong."""
     traffic = question.traffic
     chassis = question.network.chassis(step.host)
@@ -115,7 +115,7 @@ def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.Lo
 
 def _wrong_variable(
     question: Question, step: TraceStep, chassis: str, vip: str, names: Collection[str]
-) -> Evidence | None:
+) -> Fault | None:
     """The cause if a host lacks one of these variables, or if the VIP's variable is no address of its router."""
     network = question.network
     address = destination_of(step)
@@ -127,14 +127,14 @@ def _wrong_variable(
         name = min(missing)
         new_value = _guess_from_question(address) if name == vip_variable else Blank("IP")
         remedy = _set_variable_command(question, chassis, name, new_value)
-        return Evidence(f"{chassis} has no template variable {name}", culprit, (remedy,))
+        return Fault(f"{chassis} has no template variable {name}", culprit, (remedy,))
 
     value = values.get(vip_variable, address)
     is_port_address = any(value in ips_of(port) for port in network.ports(step.datapath.uuid))
     is_same_family = (":" in value) == question.ipv6
     if step.datapath.is_router and not is_port_address and value != address and is_same_family:
         remedy = _set_variable_command(question, chassis, vip_variable, _guess_from_question(address))
-        return Evidence(f"on {chassis}, {vip_variable} is {value}, and not {address}", culprit, (remedy,))
+        return Fault(f"on {chassis}, {vip_variable} is {value}, and not {address}", culprit, (remedy,))
     return None
 
 
@@ -142,7 +142,7 @@ def _guess_from_question(address: str) -> Guess:
     return Guess(address, "IP", "it is the address that was asked about")
 
 
-def _set_variable_command(question: Question, chassis: str, variable: str, value: str) -> str:
+def _set_variable_command(question: Question, chassis: str, variable: str, value: str) -> Fix:
     """The command that gives a host a template variable."""
     setting = f"variables:{variable}=" + atom(value)
     if question.northbound.where(nb.ChassisTemplateVar, "chassis", chassis, columns=""):
@@ -150,7 +150,7 @@ def _set_variable_command(question: Question, chassis: str, variable: str, value
     return nbctl("create", "Chassis_Template_Var", "chassis=" + atom(chassis), setting)
 
 
-def missing_backend(question: Question, leg: Leg, address: str) -> Evidence | None:
+def missing_backend(question: Question, leg: Leg, address: str) -> Fault | None:
     """The cause if no port has the address of the chosen backend."""
     row = used_balancer(question, leg)
     if row is None:
@@ -162,7 +162,7 @@ def missing_backend(question: Question, leg: Leg, address: str) -> Evidence | No
             others = ",".join(backend for backend in backends if without_port(backend) != address)
             remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, others or Blank("IP:PORT"))
             fact = f"no port has the address {address}, a backend of {balancer_title(question, row)}"
-            return Evidence(fact, _vips_row(question, row), (remedy,))
+            return Fault(fact, _vips_row(question, row), (remedy,))
     return None
 
 
@@ -172,7 +172,7 @@ def _vips(question: Question, row: nb.LoadBalancer) -> dict[str, str]:
     return {vip: backends for vip, backends in vips_of(question.network, row) if without_port(vip) == address}
 
 
-def bypassed(question: Question, leg: Leg) -> Iterator[Evidence]:
+def bypassed(question: Question, leg: Leg) -> Iterator[Fault]:
     """Causes for a packet that was sent to a VIP but not load balanced."""
     yield from _at_reserved_address(question, leg)
     if not _may_have_bypassed(question, leg):
@@ -216,7 +216,7 @@ def _may_have_bypassed(question: Question, leg: Leg) -> bool:
     return not is_refused
 
 
-def _is_lost_before(question: Question, leg: Leg, cause: Evidence) -> bool:
+def _is_lost_before(question: Question, leg: Leg, cause: Fault) -> bool:
     """Whether a packet is dropped on its way to a router that has its VIP.
 
     If the `cause` is that a switch lacks the load balancer, the VIP must be in a subnet of that router, and not of the
@@ -239,7 +239,7 @@ def _routers_around(question: Question) -> list[str]:
     return list(dict.fromkeys(port.datapath for port in ports if port))
 
 
-def emptied_balancers(question: Question) -> Iterator[Evidence]:
+def emptied_balancers(question: Question) -> Iterator[Fault]:
     """The faults of load balancers without any VIP, on a request's path or on a router of its destination's subnet."""
     traffic = question.traffic
     if not question.is_for_bare_address or not traffic.port or question.there is None:
@@ -259,7 +259,7 @@ def emptied_balancers(question: Question) -> Iterator[Evidence]:
     for row in empty:
         if any(row.uuid in balancers_of(question.network, datapath) for datapath in datapaths):
             remedy = nbctl("lb-add", question.balancer_name(row), vip, backends)
-            yield Evidence(f"{balancer_title(question, row)} has no VIP", _vips_row(question, row), (remedy,))
+            yield Fault(f"{balancer_title(question, row)} has no VIP", _vips_row(question, row), (remedy,))
 
 
 def _likely_backends(question: Question, rows: list[nb.LoadBalancer]) -> Guess | Blank:
@@ -281,7 +281,7 @@ def _likely_backends(question: Question, rows: list[nb.LoadBalancer]) -> Guess |
     return Blank("IP:PORT")
 
 
-def _at_reserved_address(question: Question, leg: Leg) -> Iterator[Evidence]:
+def _at_reserved_address(question: Question, leg: Leg) -> Iterator[Fault]:
     """The cause if traffic that a VIP does not serve is lost at an unbound port, which only reserves the address."""
     if not leg.tables or not leg.resolved or leg.arrived:
         return
@@ -298,7 +298,7 @@ def _at_reserved_address(question: Question, leg: Leg) -> Iterator[Evidence]:
         yield from _wrong_service(question, leg, rows)
 
 
-def _wrong_service(question: Question, leg: Leg, rows: list[nb.LoadBalancer]) -> Iterator[Evidence]:
+def _wrong_service(question: Question, leg: Leg, rows: list[nb.LoadBalancer]) -> Iterator[Fault]:
     """The cause if these load balancers have the address only for other traffic."""
     traffic = question.traffic
     address = question.goal.addresses[0]
@@ -308,7 +308,7 @@ def _wrong_service(question: Question, leg: Leg, rows: list[nb.LoadBalancer]) ->
         services = " and ".join(sorted(_services(question, row)))
         fact = f"{balancer_title(question, row)} has {address} for {services}, not for {traffic}"
         remedy = (_add_vip_command(question, leg, row),) if traffic.port else ()
-        yield Evidence(fact, culprit, remedy)
+        yield Fault(fact, culprit, remedy)
         return
 
     # A router answers ping at its own address, so the load balancer is not the reason.
@@ -316,7 +316,7 @@ def _wrong_service(question: Question, leg: Leg, rows: list[nb.LoadBalancer]) ->
         return
     if any(str(own) == address for _, own in router_addresses(question.network)):
         return
-    yield Evidence(f"{address} is an address of {balancer_title(question, row)}, which does not answer ping", culprit)
+    yield Fault(f"{address} is an address of {balancer_title(question, row)}, which does not answer ping", culprit)
 
 
 def _protocol(row: nb.LoadBalancer) -> str:
@@ -389,15 +389,15 @@ def _backend_switches(question: Question, row: nb.LoadBalancer) -> set[str]:
     return switches
 
 
-def _missing_attachment(question: Question, home: Datapath, row: nb.LoadBalancer, fact: str) -> Evidence | None:
+def _missing_attachment(question: Question, home: Datapath, row: nb.LoadBalancer, fact: str) -> Fault | None:
     """The cause if a load balancer is not attached to a switch or router."""
     table, command = ("Logical_Router", "lr-lb-add") if home.is_router else ("Logical_Switch", "ls-lb-add")
     if row.uuid in balancers_of(question.network, home.uuid):
         return None
     culprit = Row(table, called(home), "load_balancer", home.northbound)
     if _is_foreign(question, home, row):
-        return Evidence(f"{fact}; it serves only networks that are not linked to this one", culprit)
-    return Evidence(fact, culprit, (nbctl(command, question.record(home), question.balancer_name(row)),))
+        return Fault(f"{fact}; it serves only networks that are not linked to this one", culprit)
+    return Fault(fact, culprit, (nbctl(command, question.record(home), question.balancer_name(row)),))
 
 
 def _is_foreign(question: Question, home: Datapath, row: nb.LoadBalancer) -> bool:
@@ -416,15 +416,15 @@ def _is_foreign(question: Question, home: Datapath, row: nb.LoadBalancer) -> boo
     return bool(holders) and holders.isdisjoint(tenant_of(network, home.uuid))
 
 
-def _why_not_applied(question: Question, leg: Leg, row: nb.LoadBalancer) -> Evidence:
+def _why_not_applied(question: Question, leg: Leg, row: nb.LoadBalancer) -> Fault:
     """Explain why a load balancer with a matching VIP did not handle the packet."""
     culprit = _vips_row(question, row)
     datapath = _attachment_point(question, leg, row)
     fact = f"{leg.destination} is {balancer_title(question, row)}"
     if datapath is None:
         remedy = nbctl("lr-lb-add", Blank("ROUTER"), question.balancer_name(row))
-        return Evidence(f"{fact}, which no router on the sender's switch has", culprit, (remedy,))
-    unanswered = Evidence(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", culprit)
+        return Fault(f"{fact}, which no router on the sender's switch has", culprit, (remedy,))
+    unanswered = Fault(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", culprit)
     if not leg.resolved and not datapath.is_router:
         return unanswered
 
@@ -442,7 +442,7 @@ def _why_not_applied(question: Question, leg: Leg, row: nb.LoadBalancer) -> Evid
 
     if not leg.resolved:
         return unanswered
-    return Evidence(f"{fact}, which {place(datapath)} does not apply to it", culprit)
+    return Fault(f"{fact}, which {place(datapath)} does not apply to it", culprit)
 
 
 def is_mistranslated(question: Question) -> bool:
@@ -454,7 +454,7 @@ def is_mistranslated(question: Question) -> bool:
     return back.seen_source not in map(destination_of, there.tables)
 
 
-def wrong_reply_source(question: Question, back: Leg) -> Iterator[Evidence]:
+def wrong_reply_source(question: Question, back: Leg) -> Iterator[Fault]:
     """Causes for a reply that has bypassed the load balancer or NAT rule, and so has the wrong source address."""
     there = question.there
     if back.is_understood or there is None:
@@ -471,10 +471,10 @@ def wrong_reply_source(question: Question, back: Leg) -> Iterator[Evidence]:
     cause = None
     if there.port.kind not in PHYSICAL:
         cause = _missing_attachment(question, switch, row, f"{fact}, which {place(switch)} does not have")
-    yield cause or by_stateless(question, switch, fact) or Evidence(fact, culprit)
+    yield cause or by_stateless(question, switch, fact) or Fault(fact, culprit)
 
 
-def hairpin(question: Question, there: Leg) -> Evidence:
+def hairpin(question: Question, there: Leg) -> Fault:
     """The cause for a packet that a router has sent back to its sender with the sender's own source address.
 
     Only a load balancer on a logical switch rewrites the source of such packets.
@@ -487,7 +487,7 @@ def hairpin(question: Question, there: Leg) -> Evidence:
     return by_nat(question, there, fact)
 
 
-def _add_vip_command(question: Question, leg: Leg, row: nb.LoadBalancer) -> str:
+def _add_vip_command(question: Question, leg: Leg, row: nb.LoadBalancer) -> Fix:
     """The command that makes the load balancer serve the protocol and port that the user asked about."""
     traffic = question.traffic
     vip = _requested_vip(question)

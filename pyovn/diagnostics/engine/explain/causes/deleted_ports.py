@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fault import Fault, Row
 from pyovn.catalogue.fix import Blank, Guess, joined
 from pyovn.diagnostics.engine.explain.causes.router_rows import subnet_of
 from pyovn.diagnostics.engine.explain.question import Question
@@ -35,7 +35,7 @@ def _is_gone(question: Question, name: str) -> bool:
     )
 
 
-def deleted_receiver(question: Question) -> Iterator[Evidence]:
+def deleted_receiver(question: Question) -> Iterator[Fault]:
     """The cause if no port has the destination of a request, but a floating IP or a stated VM shows which
     port had it.
     """
@@ -68,7 +68,7 @@ def deleted_receiver(question: Question) -> Iterator[Evidence]:
         yield deleted_port(question, names[0], address)
 
 
-def deleted_port(question: Question, name: str, address: str) -> Evidence:
+def deleted_port(question: Question, name: str, address: str) -> Fault:
     """The cause for a VM whose port does not exist. `address` is empty if it is not known."""
     interface = orphaned_interface(question, name)
     mac = parse_mac(InterfaceIds.attached_mac(interface.external_ids)) if interface else None
@@ -80,13 +80,13 @@ def deleted_port(question: Question, name: str, address: str) -> Evidence:
     )
     if mac and (renamed := _unbound_with(question, mac)):
         remedy = nbctl("set", TABLE, renamed.name, "name=" + atom(name))
-        return Evidence(
+        return Fault(
             f"{fact}; the unbound port {renamed.name} has its MAC address", Row(TABLE, renamed.name, "name"), (remedy,)
         )
     addresses = joined(" ", [format_mac(mac) if mac else Blank("MAC"), address or Blank("IP")])
     words = "lsp-add", _switch_of(question, address), name, "--", "lsp-set-addresses", name, addresses
     advice = "" if interface else "on its host, `pyovn why` also finds the MAC address"
-    return Evidence(fact, Row(TABLE, name, "name"), (nbctl(*words, joins=True, advice=advice, notes=(NEW_PORT,)),))
+    return Fault(fact, Row(TABLE, name, "name"), (nbctl(*words, joins=True, advice=advice, notes=(NEW_PORT,)),))
 
 
 def _unbound_with(question: Question, mac: int) -> LogicalPort | None:

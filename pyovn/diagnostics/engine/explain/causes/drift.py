@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue import neutron
-from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.engine.explain.causes.permissions import acl_behind
 from pyovn.diagnostics.engine.explain.near_misses import ALLOWING, holds
 from pyovn.diagnostics.engine.explain.near_path import rules_for_destination
@@ -19,7 +19,7 @@ from pyovn.diagnostics.model.network.stages import ACL_EVAL
 from pyovn.schemas import nb
 
 
-def drift_behind(question: Question, loss: Evidence) -> Iterator[Evidence]:
+def drift_behind(question: Question, loss: Fault) -> Iterator[Fault]:
     """The contradictions between OVN's rows and Neutron's data of which a loss is a consequence."""
     yield from _misdirected_floating_ips(question)
     if loss.row is None or loss.row.table != "ACL":
@@ -30,7 +30,7 @@ def drift_behind(question: Question, loss: Evidence) -> Iterator[Evidence]:
             yield from _missing_members(question, leg, steps[-1])
 
 
-def _misdirected_floating_ips(question: Question) -> Iterator[Evidence]:
+def _misdirected_floating_ips(question: Question) -> Iterator[Fault]:
     for rule in rules_for_destination(question):
         if question.there is None or question.there.seen_destination != rule.logical_ip:
             continue
@@ -40,7 +40,7 @@ def _misdirected_floating_ips(question: Question) -> Iterator[Evidence]:
             yield fault
 
 
-def _missing_members(question: Question, leg: Leg, step: TraceStep) -> Iterator[Evidence]:
+def _missing_members(question: Question, leg: Leg, step: TraceStep) -> Iterator[Fault]:
     """The ports whose absence from a port group is the only reason why a rule does not allow the packet."""
     if step.is_ingress:
         local = question.network.port_at(step.packet[INPORT])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fault import Fault, Row
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.balancing import empty_template, undefined_template, without_backend
 from pyovn.diagnostics.engine.explain.causes.health_checks import taken_by_probes
@@ -36,7 +36,7 @@ from pyovn.schemas import nb
 from pyovn.schemas.sb_settings import PortOptions
 
 
-def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Evidence:
+def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Fault:
     """The cause for a drop in the L2 look-up, which happens for a disabled port."""
     row = question.northbound.hinted(nb.LogicalSwitchPort, last.hint)
     cause = None
@@ -45,7 +45,7 @@ def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     return cause or _misrouted(question, leg, last) or _unexplained(question, last)
 
 
-def _for_router(question: Question, leg: Leg, last: TraceStep) -> Evidence:
+def _for_router(question: Question, leg: Leg, last: TraceStep) -> Fault:
     """The cause for a packet to the router's own address, where no service runs."""
     ports = question.network.ports(last.datapath.uuid)
     port = next((port for port in ports if leg.seen_destination in ips_of(port)), None)
@@ -56,10 +56,10 @@ def _for_router(question: Question, leg: Leg, last: TraceStep) -> Evidence:
 
     name = PortOptions.distributed_port(port.options) or port.name
     fact = f"{leg.seen_destination} is {place(last.datapath)} itself, which answers only ping"
-    return Evidence(fact, Row("Logical_Router_Port", name, "networks"))
+    return Fault(fact, Row("Logical_Router_Port", name, "networks"))
 
 
-_EXPLAIN: dict[Drop, Callable[[Question, Leg, TraceStep], Evidence]] = {
+_EXPLAIN: dict[Drop, Callable[[Question, Leg, TraceStep], Fault]] = {
     Drop.ACL: by_acl,
     Drop.PORT_SECURITY: by_port_security,
     Drop.NO_BACKEND: without_backend,
@@ -73,7 +73,7 @@ _EXPLAIN: dict[Drop, Callable[[Question, Leg, TraceStep], Evidence]] = {
 """Maps each reason to the function that finds the responsible row."""
 
 
-def dropped(question: Question, leg: Leg) -> Evidence:
+def dropped(question: Question, leg: Leg) -> Fault:
     """The cause for a packet that did not arrive, or whose next hop did not answer."""
     if not leg.next_hop:
         return no_router(question, leg)
@@ -113,7 +113,7 @@ def _unresolved_step(leg: Leg) -> TraceStep | None:
     return None
 
 
-def _misrouted(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
+def _misrouted(question: Question, leg: Leg, last: TraceStep) -> Fault | None:
     """The cause that names the last route or policy, if the switch after it cannot deliver to that next hop."""
     if last.stage != Stage.LS_IN_L2_LKUP:
         return None
@@ -125,7 +125,7 @@ def _misrouted(question: Question, leg: Leg, last: TraceStep) -> Evidence | None
     return replace(hop, sentence=f"{place(last.datapath)} cannot deliver it to {hop.sentence}")
 
 
-def _blaming_translation(question: Question, leg: Leg, cause: Evidence) -> Evidence:
+def _blaming_translation(question: Question, leg: Leg, cause: Fault) -> Fault:
     """The rule that has sent a request astray by translating it to a VIP, or to an address that is in no subnet;
     otherwise `cause`.
     """
@@ -135,10 +135,10 @@ def _blaming_translation(question: Question, leg: Leg, cause: Evidence) -> Evide
     return vip_cause
 
 
-def _unexplained(question: Question, last: TraceStep) -> Evidence:
+def _unexplained(question: Question, last: TraceStep) -> Fault:
     """The fallback cause, which names the logical flow."""
     if not last.uuid:
-        return Evidence(f"{place(last.datapath)} has no flow for it")
+        return Fault(f"{place(last.datapath)} has no flow for it")
     match = match_uses(last.match)
     destinations = match.numbers("ip4.dst", "ip6.dst")
     if last.stage == Stage.LR_IN_ARP_RESOLVE and address_of(destination_of(last)).ip in destinations:
@@ -146,7 +146,7 @@ def _unexplained(question: Question, last: TraceStep) -> Evidence:
             f"{place(last.datapath)} drops a packet for its own address {destination_of(last)}, which it cannot "
             "translate to another"
         )
-        return Evidence(fact, Row("Logical_Router", called(last.datapath), "nat", last.datapath.northbound))
+        return Fault(fact, Row("Logical_Router", called(last.datapath), "nat", last.datapath.northbound))
     source_tests = match.equalities("ip4.src")
     has_own_source = last.stage == Stage.LR_IN_IP_INPUT and len(source_tests) > 1
     if has_own_source and (port := question.northbound.hinted(nb.LogicalRouterPort, last.hint)):
@@ -154,10 +154,10 @@ def _unexplained(question: Question, last: TraceStep) -> Evidence:
             f"its source is the address or the broadcast address of the router port {port.name}, which has "
             f"{', '.join(port.networks)}"
         )
-        return Evidence(
+        return Fault(
             f"{place(last.datapath)} drops it, because {fact}",
             Row("Logical_Router_Port", port.name, "networks", port.uuid),
         )
     reason = f"{last.description} ({last.match})" if last.description else last.match
     row = Row("Logical_Flow", last.stage_name, "match", last.uuid)
-    return Evidence(f"{place(last.datapath)} drops it in {last.stage_name}: {reason}", row)
+    return Fault(f"{place(last.datapath)} drops it in {last.stage_name}: {reason}", row)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import Guess
 from pyovn.diagnostics.engine.explain.causes.new_links import is_meant_as_uplink
 from pyovn.diagnostics.engine.explain.causes.outside import rule_row
@@ -15,7 +15,7 @@ from pyovn.diagnostics.model.network.words import atom, nbctl
 from pyovn.schemas import nb
 
 
-def misplaced_floating_ips(question: Question) -> Iterator[Evidence]:
+def misplaced_floating_ips(question: Question) -> Iterator[Fault]:
     """The fault if no row has the destination, and the routers of its subnet have exactly one floating IP that cannot
     work there: it is in none of its router's subnets, or is the address of another router.
     """
@@ -46,6 +46,6 @@ def misplaced_floating_ips(question: Question) -> Iterator[Evidence]:
             "for that address"
         )
         meant = Guess(address, "IP", "it is the address that was asked about")
-        yield Evidence(
+        yield Fault(
             fact, rule_row(rule, "external_ip"), (nbctl("set", "NAT", rule.uuid, "external_ip=" + atom(meant)),)
         )

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fault import Fault, Row
+from pyovn.catalogue.fix import address_atom
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.new_links import mac_for
 from pyovn.diagnostics.engine.explain.known import known_fault
@@ -16,14 +17,14 @@ from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.undecided.health_checks import probed_from
 from pyovn.diagnostics.model.network.addresses import macs_in
 from pyovn.diagnostics.model.network.balancers import without_port
-from pyovn.diagnostics.model.network.words import atom, called, nbctl
+from pyovn.diagnostics.model.network.words import called, nbctl
 from pyovn.logical.uses import match_uses
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.schemas import nb
 
 
-def unprobed(question: Question, row: nb.LoadBalancer, fact: str) -> Evidence | None:
+def unprobed(question: Question, row: nb.LoadBalancer, fact: str) -> Fault | None:
     """The cause if the backends of a load balancer with a health check cannot be online.
 
     `fact` says that they are offline.
@@ -32,7 +33,7 @@ def unprobed(question: Question, row: nb.LoadBalancer, fact: str) -> Evidence | 
     return fault and replace(fault, sentence=f"{fact}; {fault.sentence}")
 
 
-def taken_by_probes(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
+def taken_by_probes(question: Question, leg: Leg, last: TraceStep) -> Fault | None:
     """The cause if a switch has answered ARP for the next hop, because that address is the source of health checks, or
     has the MAC address of their source.
     """
@@ -47,8 +48,8 @@ def taken_by_probes(question: Question, leg: Leg, last: TraceStep) -> Evidence |
     for port, own in question.network.routers(last.datapath.uuid):
         if own.mac == last.packet[slot.ETH_DST]:
             fact = f"{port.name} has the MAC address {format_mac(own.mac)}, which NB_Global reserves for health checks"
-            remedy = nbctl("set", "Logical_Router_Port", port.name, "mac=" + atom(mac_for(str(own))))
-            return Evidence(fact, Row("Logical_Router_Port", port.name, "mac"), (remedy,))
+            remedy = nbctl("set", "Logical_Router_Port", port.name, "mac=" + address_atom(mac_for(str(own))))
+            return Fault(fact, Row("Logical_Router_Port", port.name, "mac"), (remedy,))
     mac = format_mac(last.packet[slot.ETH_DST])
     remedy = nbctl("remove", "NB_Global", ".", "options", "svc_monitor_mac", "svc_monitor_mac_dst")
     names = [
@@ -59,7 +60,7 @@ def taken_by_probes(question: Question, leg: Leg, last: TraceStep) -> Evidence |
     fact = (
         f"{names[0] if names else 'its next hop'} has the MAC address {mac}, which NB_Global reserves for health checks"
     )
-    return Evidence(fact, Row("NB_Global", ".", "options"), (remedy,))
+    return Fault(fact, Row("NB_Global", ".", "options"), (remedy,))
 
 
 def _mappings(question: Question, condition: list[object]) -> dict[str, Mapping[str, str]]:

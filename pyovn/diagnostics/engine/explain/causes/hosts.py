@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
-from pyovn.catalogue.fix import Blank, Guess, command
+from pyovn.catalogue.fault import Fate, Fault, Row, lost_if
+from pyovn.catalogue.fix import Blank, Fix, Guess, command
 from pyovn.catalogue.hosts import Host, mapping_fix, missing_bridge, unmapped
 from pyovn.catalogue.placement import GATEWAYS, Gateway, half_claimed, is_registered, without_host
 from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
@@ -47,7 +47,7 @@ from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
 
 
-def host_faults(question: Question, leg: Leg) -> Iterator[Evidence]:
+def host_faults(question: Question, leg: Leg) -> Iterator[Fault]:
     """The host faults on a packet's path."""
     if question.on_hosts:
         yield from _gateways(question, leg)
@@ -59,7 +59,7 @@ def host_faults(question: Question, leg: Leg) -> Iterator[Evidence]:
         yield from _large_keys(question, leg)
 
 
-def _gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
+def _gateways(question: Question, leg: Leg) -> Iterator[Fault]:
     """Causes for gateway ports and distributed floating IPs that are not bound to a host."""
     network = question.network
     takers = [
@@ -94,9 +94,9 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
                 Blank("PORT"),
             )
             if home != port.name:
-                yield Evidence(fact, decided, (nbctl("set", "NAT", rule.uuid, "logical_port=" + atom(home)),))
+                yield Fault(fact, decided, (nbctl("set", "NAT", rule.uuid, "logical_port=" + atom(home)),))
             else:
-                yield Evidence(fact, decided, next((cause.remedy for cause in port_faults(question, port)), ()))
+                yield Fault(fact, decided, next((cause.remedy for cause in port_faults(question, port)), ()))
 
 
 def _chosen_ports(table: TraceStep) -> Iterator[str]:
@@ -110,7 +110,7 @@ def _chosen_ports(table: TraceStep) -> Iterator[str]:
             yield action.value
 
 
-def gateway_faults(question: Question, port: LogicalPort, switch: Datapath | None = None) -> Iterator[Evidence]:
+def gateway_faults(question: Question, port: LogicalPort, switch: Datapath | None = None) -> Iterator[Fault]:
     """The causes if no host serves a gateway port, or if that host is not on the physical network of the port's
     `switch`.
     """
@@ -124,7 +124,7 @@ def gateway_faults(question: Question, port: LogicalPort, switch: Datapath | Non
         yield from _without_bridge(question, network.host_of(gateway), switch.uuid)
 
 
-def distant_gateway(question: Question, port: LogicalPort) -> Evidence:
+def distant_gateway(question: Question, port: LogicalPort) -> Fault:
     """The cause if a VM sends to a gateway port on another host.
 
     The fix moves the gateway only if all VMs of its switch share a host.
@@ -136,7 +136,7 @@ def distant_gateway(question: Question, port: LogicalPort) -> Evidence:
     bound = {vm.chassis for vm in network.ports(side.datapath, "") if vm.chassis} if side else set()
     hosts = [host for host in all_hosts(network) if bound == {host.uuid}]
     if not hosts:
-        return Evidence(fact, column)
+        return Fault(fact, column)
     remedy = _renamed_member(question, column, hosts) or (
         nbctl(
             "lrp-set-gateway-chassis",
@@ -146,10 +146,10 @@ def distant_gateway(question: Question, port: LogicalPort) -> Evidence:
             guess="it is a guess that the port is meant to be a gateway port",
         ),
     )
-    return Evidence(f"{fact}, but all VMs of its switch are on {hosts[0].title}", column, remedy)
+    return Fault(f"{fact}, but all VMs of its switch are on {hosts[0].title}", column, remedy)
 
 
-def _no_gateway(question: Question, port: LogicalPort) -> Evidence:
+def _no_gateway(question: Question, port: LogicalPort) -> Fault:
     network = question.network
     side = (
         None if network.datapath(port.datapath).is_router else network.port(PortOptions.distributed_port(port.options))
@@ -173,7 +173,7 @@ def _no_gateway(question: Question, port: LogicalPort) -> Evidence:
     return replace(fault, fate=lost_if(not wanted or is_registered(wanted, hosts) or needs_tunnel(question)))
 
 
-def _renamed_member(question: Question, column: Row, hosts: list[Host]) -> tuple[str, ...]:
+def _renamed_member(question: Question, column: Row, hosts: list[Host]) -> tuple[Fix, ...]:
     """The fix if the name of a Gateway_Chassis row shows which host it had.
 
     `lrp-set-gateway-chassis` would collide with that name.
@@ -238,7 +238,7 @@ def _around_tunnels(question: Question, leg: Leg) -> list[tuple[TraceStep, Trace
     return [(one, other) for one, other in moves if not _enters_from_localnet(question, one, other)]
 
 
-def _large_keys(question: Question, leg: Leg) -> Iterator[Evidence]:
+def _large_keys(question: Question, leg: Leg) -> Iterator[Fault]:
     """Causes for tunnel keys that VXLAN cannot carry."""
     network = question.network
     for before, after in _around_tunnels(question, leg):
@@ -267,7 +267,7 @@ def _crossings(question: Question, leg: Leg) -> Iterator[tuple[int, list[Logical
             )
 
 
-def _physical(question: Question, leg: Leg) -> Iterator[Evidence]:
+def _physical(question: Question, leg: Leg) -> Iterator[Fault]:
     """Causes for hosts on the path that lack a bridge mapping."""
     first = next((table.host for table in leg.tables if table.host), ANY_HOST)
     needed = [(first, [leg.port])] if leg.port.kind == "localnet" else []
@@ -278,7 +278,7 @@ def _physical(question: Question, leg: Leg) -> Iterator[Evidence]:
         yield from _without_bridge(question, number, ports[0].datapath)
 
 
-def _without_bridge(question: Question, number: int, switch: str) -> Iterator[Evidence]:
+def _without_bridge(question: Question, number: int, switch: str) -> Iterator[Fault]:
     localnets = question.network.localnets(switch)
     host = host_at(question.network, number)
     if host is not None and not any(_has_bridge(question, number, port) for port in localnets):
@@ -304,7 +304,7 @@ def _stated_network(question: Question, switch: str, host: Host) -> str:
     return min((name for name in host.mappings if {joined(network, name)} == stated), default="")
 
 
-def _missing_bridge(question: Question, host: Host, network: str) -> Evidence:
+def _missing_bridge(question: Question, host: Host, network: str) -> Fault:
     """A bridge has an interface of its own name.
 
     Only a name that both this machine and another host use is proposed.
@@ -355,7 +355,7 @@ def own_tunnel(question: Question, near: int, far: int) -> vswitch.Interface | N
     return next((row for row in question.interfaces if InterfaceOptions.remote_ip(row.options) in addresses), None)
 
 
-def _tunnel(question: Question, near: int, far: int) -> Iterator[Evidence]:
+def _tunnel(question: Question, near: int, far: int) -> Iterator[Fault]:
     """Causes for a tunnel that is missing or down."""
     network = question.network
     first = host_at(network, near)
@@ -371,12 +371,12 @@ def _tunnel(question: Question, near: int, far: int) -> Iterator[Evidence]:
             titles = sorted(each.title for each in all_hosts(network) if each.name in witnesses)
             fact = f"{host.title} is down or cut off: it has no session with the southbound database"
             remedy = (command("pyovn", "doctor", host=host.title),)
-            yield Evidence(f"{fact}, and BFD is down between it and {some_of(titles)}", host.column("encaps"), remedy)
+            yield Fault(f"{fact}, and BFD is down between it and {some_of(titles)}", host.column("encaps"), remedy)
             return
     yield from _bfd(question, near, far, first, second)
 
 
-def _bfd(question: Question, near: int, far: int, first: Host, second: Host) -> Iterator[Evidence]:
+def _bfd(question: Question, near: int, far: int, first: Host, second: Host) -> Iterator[Fault]:
     """The evidence if the hosts report that BFD is down between them, or if the switch of this machine shows that."""
     network = question.network
     own = filter(None, (own_tunnel(question, near, far), own_tunnel(question, far, near)))
@@ -391,12 +391,12 @@ def _bfd(question: Question, near: int, far: int, first: Host, second: Host) -> 
     fact = (
         f"BFD is down on the tunnel between {ends}: a host is down, its address is wrong, or a firewall drops {types}"
     )
-    yield Evidence(
+    yield Fault(
         fact, Row("Chassis", second.title, "encaps"), (command("ovs-appctl", "bfd/show", host=first.title),), fate
     )
     if is_new:
-        yield Evidence("the BFD session may merely be starting; ask again in a few seconds", fate=Fate.PERHAPS_LOST)
+        yield Fault("the BFD session may merely be starting; ask again in a few seconds", fate=Fate.PERHAPS_LOST)
     elif fate is not Fate.LOST:
-        yield Evidence(
+        yield Fault(
             f"only one host reports that, and nothing shows that it is alive; `{CHECK_COMMAND}` checks that", fate=fate
         )

@@ -5,7 +5,7 @@ OVN does not balance it again.
 
 from __future__ import annotations
 
-from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fault import Fault, Row
 from pyovn.catalogue.fix import Blank
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.balancing import used_balancer
@@ -20,7 +20,7 @@ from pyovn.packet import slot
 from pyovn.schemas import nb
 
 
-def blaming_inner_vip(question: Question, leg: Leg, cause: Evidence) -> Evidence:
+def blaming_inner_vip(question: Question, leg: Leg, cause: Fault) -> Fault:
     """The reason why a request went astray, if that is a translation to a VIP; otherwise `cause`.
 
     The fate stays that of `cause`.
@@ -58,7 +58,7 @@ def _nearby(question: Question, leg: Leg) -> list[nb.LoadBalancer]:
     )
 
 
-def _translation(question: Question, leg: Leg, vip: str, backends: str) -> Evidence | None:
+def _translation(question: Question, leg: Leg, vip: str, backends: str) -> Fault | None:
     """The row that has translated the packet to `vip`, with the command that sends it to the `backends` instead.
 
     The caller must complete the sentence.
@@ -70,7 +70,7 @@ def _translation(question: Question, leg: Leg, vip: str, backends: str) -> Evide
         listed = row.vips.get(outer, "").split(",")
         direct = ",".join(backends if each == vip else each for each in listed)
         remedy = (nbctl("--may-exist", "lb-add", name, outer, direct),) if vip in listed else ()
-        return Evidence(
+        return Fault(
             f"{balancer_title(question, row)} forwards it", Row("Load_Balancer", name, "vips", row.uuid), remedy
         )
     for table in leg.tables:
@@ -79,5 +79,5 @@ def _translation(question: Question, leg: Leg, vip: str, backends: str) -> Evide
             router = question.record(table.datapath)
             command = nbctl("lb-add", name, outer, backends, traffic.protocol, "--", "lr-lb-add", router, name)
             decided = Row("NAT", f"{rule.type} {rule.external_ip}", "logical_ip", rule.uuid)
-            return Evidence(f"the {rule.type} rule for {rule.external_ip} translates it", decided, (command,))
+            return Fault(f"the {rule.type} rule for {rule.external_ip} translates it", decided, (command,))
     return None

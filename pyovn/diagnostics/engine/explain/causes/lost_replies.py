@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fault import Fault, Row
 from pyovn.catalogue.fix import Blank
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.outside import (
@@ -35,7 +35,7 @@ from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 
 
-def blaming_nat(question: Question, back: Leg, cause: Evidence) -> Evidence:
+def blaming_nat(question: Question, back: Leg, cause: Fault) -> Fault:
     """`cause` with the NAT rule behind it, if the reply is lost on a physical network.
 
     The reply of a router to a ping is part of the request's trace.
@@ -50,7 +50,7 @@ def blaming_nat(question: Question, back: Leg, cause: Evidence) -> Evidence:
     return replace(found, sentence=f"{cause.sentence}; {found.sentence}") if found else cause
 
 
-def wrong_source(question: Question) -> Iterator[Evidence]:
+def wrong_source(question: Question) -> Iterator[Fault]:
     """The fault if a request has arrived over a physical network with a source address to which its reply
     finds no way.
     """
@@ -84,7 +84,7 @@ def _source_beyond(question: Question, leg: Leg, uplink: LogicalPort) -> str:
     return text_of(step.packet[slot.IPV6_SRC if question.ipv6 else slot.NW_SRC], ipv6=question.ipv6)
 
 
-def _by_source(question: Question, there: Leg, uplink: LogicalPort) -> Evidence | None:
+def _by_source(question: Question, there: Leg, uplink: LogicalPort) -> Fault | None:
     router = question.network.datapath(uplink.datapath)
     subnets = [own for own in addresses_in(uplink.addresses) if own.ipv6 == question.ipv6]
     rules = [
@@ -104,7 +104,7 @@ def _by_source(question: Question, there: Leg, uplink: LogicalPort) -> Evidence 
             f"{subnets[0].with_length}"
         )
         address = atom(as_uplink_address(subnets[0])) if applied.type == "snat" else Blank("EXTERNAL_IP")
-        return Evidence(
+        return Fault(
             fact, rule_row(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, "external_ip=" + address),)
         )
     if seen != there.source:
@@ -122,7 +122,7 @@ def _by_source(question: Question, there: Leg, uplink: LogicalPort) -> Evidence 
         if prefix is None or rule.type == "snat" or not prefix.has_subnet:
             return None
         fact += f": the {rule.type} rule for {rule.logical_ip} is ignored, because only snat accepts a subnet"
-        return Evidence(fact, rule_row(rule, "type"), (nbctl("set", "NAT", rule.uuid, "type=" + GUESSED_SNAT),))
+        return Fault(fact, rule_row(rule, "type"), (nbctl("set", "NAT", rule.uuid, "type=" + GUESSED_SNAT),))
     if not has_gateway(uplink):
         return None
     remedy = nbctl(
@@ -132,7 +132,7 @@ def _by_source(question: Question, there: Leg, uplink: LogicalPort) -> Evidence 
         as_uplink_address(subnets[0]),
         network_of(question, there.source) or there.source,
     )
-    return Evidence(
+    return Fault(
         f"{fact}, which none of its NAT rules covers",
         Row("Logical_Router", called(router), "nat", router.northbound),
         (remedy,),

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.engine.explain.question import Question
@@ -51,7 +51,7 @@ def used_bindings(question: Question, leg: Leg) -> Iterator[UsedBinding]:
             yield UsedBinding(port, PortAddress(ip, ipv6, 0, mac), step)
 
 
-def stale_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
+def stale_bindings(question: Question, leg: Leg) -> Iterator[Fault]:
     """Causes for the MAC bindings of a packet that differ from the ARP or ND reply that OVN or one of its VMs would
     send.
     """
@@ -65,7 +65,7 @@ def stale_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
             yield _stale(question, binding, min(answers))
 
 
-def contradicted_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
+def contradicted_bindings(question: Question, leg: Leg) -> Iterator[Fault]:
     """The causes for the MAC bindings of a machine outside that has another MAC address.
 
     The user may have stated that address, or, for a static binding, a router on that network may have learned it.
@@ -118,7 +118,7 @@ def _answers(leg: Leg, binding: UsedBinding) -> set[int]:
     return {number_at(mac, 0) for each in resolutions for mac, _, assumed in each.found if not assumed} - {UNKNOWN_MAC}
 
 
-def _stale(question: Question, binding: UsedBinding, right: int, *, is_stated: bool = False) -> Evidence:
+def _stale(question: Question, binding: UsedBinding, right: int, *, is_stated: bool = False) -> Fault:
     port, address, _ = binding
     fact = f"has {format_mac(address.mac)} for {address}, but that address is at {format_mac(right)}"
     for row in question.southbound.where(sb.StaticMACBinding, "logical_port", port.name):
@@ -127,13 +127,13 @@ def _stale(question: Question, binding: UsedBinding, right: int, *, is_stated: b
             remedy = nbctl("static-mac-binding-del", port.name, row.ip)
             if is_stated:
                 remedy = nbctl("--may-exist", "static-mac-binding-add", port.name, row.ip, format_mac(right))
-            return Evidence(f"a static MAC binding of {port.name} {fact}", decided, (remedy,))
+            return Fault(f"a static MAC binding of {port.name} {fact}", decided, (remedy,))
     learned = next(
         row for row in question.southbound.where(sb.MACBinding, "logical_port", port.name) if _has(row, address)
     )
     decided = Row("MAC_Binding", learned.ip, "mac", learned.uuid)
     remedy = command("ovn-sbctl", "destroy", "MAC_Binding", learned.uuid)
-    return Evidence(f"a stale MAC binding of {port.name} {fact}", decided, (remedy,))
+    return Fault(f"a stale MAC binding of {port.name} {fact}", decided, (remedy,))
 
 
 def _has(row: sb.MACBinding | sb.StaticMACBinding, address: PortAddress) -> bool:

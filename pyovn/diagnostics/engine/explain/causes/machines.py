@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from pyovn.catalogue import links, ports
-from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
+from pyovn.catalogue.fault import Fate, Fault, Row, lost_if
 from pyovn.catalogue.fix import Blank, Guess
 from pyovn.catalogue.placement import changed_hostname, is_registered, unclaimed
 from pyovn.core.value import replace
@@ -19,7 +19,8 @@ from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.undecided.duplicates import duplicates_on
 from pyovn.diagnostics.model.clouds.needs import EnablePort, PlugLocalPort
 from pyovn.diagnostics.model.database.ports import LogicalPort
-from pyovn.diagnostics.model.network.addresses import addresses_in, macs_in
+from pyovn.diagnostics.model.endpoints.lookup import ips_of
+from pyovn.diagnostics.model.network.addresses import addresses_in, allowed_by, macs_in
 from pyovn.diagnostics.model.network.hosts import all_hosts, host_at
 from pyovn.diagnostics.model.network.view import PAIRED
 from pyovn.diagnostics.model.network.words import called, command, nbctl, nearest, set_port
@@ -32,7 +33,7 @@ from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
 REQUESTED = SwitchPortOptions.requested_chassis
 
 
-def port_faults(question: Question, port: LogicalPort | None) -> Iterator[Evidence]:
+def port_faults(question: Question, port: LogicalPort | None) -> Iterator[Fault]:
     """The faults of the port itself."""
     row = question.northbound.named(nb.LogicalSwitchPort, port.name) if port else None
     if port is not None and row is not None:
@@ -48,16 +49,16 @@ def _subject(port: LogicalPort, row: nb.LogicalSwitchPort) -> ports.Port:
     return ports.Port(port.name, row.options, row.uuid, port.friendly)
 
 
-def disabled(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
+def disabled(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Fault]:
     if row.enabled is False and port.kind != "external":
-        yield Evidence(
+        yield Fault(
             f"{called(port)} is disabled",
             _of(row, "enabled"),
             (nbctl("lsp-set-enabled", port.name, "enabled", need=EnablePort(port)),),
         )
 
 
-def no_addresses(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
+def no_addresses(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Fault]:
     """The cause if the port has no addresses, so that its switch cannot deliver to it."""
     listed = ", ".join(row.addresses)
     if port.kind or "unknown" in port.addresses or parse_address_lists(port.addresses):
@@ -70,7 +71,7 @@ def no_addresses(question: Question, port: LogicalPort, row: nb.LogicalSwitchPor
             "other_config:subnet, or it is full"
         )
         remedy = nbctl("set", "Logical_Switch", question.record(switch), "other_config:subnet=" + subnet)
-        yield Evidence(fact, Row("Logical_Switch", called(switch), "other_config", switch.northbound), (remedy,))
+        yield Fault(fact, Row("Logical_Switch", called(switch), "other_config", switch.northbound), (remedy,))
     else:
         fact = (
             f"the addresses of {port.name} do not begin with a MAC address ({listed})"
@@ -83,24 +84,24 @@ def no_addresses(question: Question, port: LogicalPort, row: nb.LogicalSwitchPor
             port.name,
             *secured or [Blank("MAC IP") if listed else Guess("unknown", "MAC IP", "the port may have had addresses")],
         )
-        yield Evidence(f"{fact}, so its switch sends it nothing", _of(row, "addresses"), (remedy,))
+        yield Fault(f"{fact}, so its switch sends it nothing", _of(row, "addresses"), (remedy,))
 
 
-def missing_type(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
+def missing_type(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Fault]:
     """The cause if the port has the options of a localnet or router port, but no type."""
     fault = links.missing_type(row, called(port))
     if fault and not port.chassis:
         yield fault
 
 
-def missing_tag(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
+def missing_tag(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Fault]:
     """The cause if a container port has no VLAN tag."""
     if row.parent_name and not row.tag:
         fact = f"{called(port)} is a container in {row.parent_name}, and has no VLAN tag"
-        yield Evidence(fact, _of(row, "tag_request"), (set_port(port.name, "tag_request", Blank("VLAN")),))
+        yield Fault(fact, _of(row, "tag_request"), (set_port(port.name, "tag_request", Blank("VLAN")),))
 
 
-def wrong_mac(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
+def wrong_mac(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Fault]:
     """The cause if the `attached-mac` of the local interface differs from the port's MAC address."""
     plugged = [each for each in question.interfaces if InterfaceIds.iface_id(each.external_ids) == port.name]
     for name, ids in ((each.name, each.external_ids) for each in plugged):
@@ -111,7 +112,7 @@ def wrong_mac(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) 
             yield ports.foreign_interface(port.name, name, owner) if owner else fault
 
 
-def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
+def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Fault]:
     """The cause if the port is not bound to a host."""
     if port.kind not in ("", "virtual", "remote") or port.chassis or not question.on_hosts:
         return
@@ -127,10 +128,35 @@ def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) ->
     elif is_stranded(question.network, port):
         yield ports.stranded(_subject(port, row), is_lost=needs_tunnel(question))
     else:
-        yield _on_wrong_host(question, port, row) or _unplugged(question, port, row)
+        yield (
+            _on_wrong_host(question, port, row)
+            or _used_by_others(question, port, row)
+            or _unplugged(question, port, row)
+        )
 
 
-def _unannounced(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Evidence:
+def _used_by_others(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Fault | None:
+    """The cause if the question, the user's file or `port_security` gives a port's address to other VMs."""
+    network = question.network
+    if any(InterfaceIds.iface_id(each.external_ids) == port.name for each in question.interfaces):
+        return None
+    ends = question.start, question.goal
+    for address in (each for each in ips_of(port) if (":" in each) == question.ipv6):
+        users = []
+        for other in network.ports(port.datapath, ""):
+            guest = network.guests.get(other.name)
+            claimed = [str(each) for each in allowed_by(other.security) if not each.has_subnet]
+            if guest:
+                claimed += (each.partition("/")[0] for each in guest.addresses)
+            claimed += (each for end in ends if end.port and end.port.name == other.name for each in end.addresses)
+            if other.chassis and address in claimed and address not in ips_of(other):
+                users.append(other.name)
+        if users:
+            return ports.not_virtual(_subject(port, row), address, sorted(users))
+    return None
+
+
+def _unannounced(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Fault:
     """The cause if no parent has claimed a virtual port."""
     names = SwitchPortOptions.virtual_parents(row.options)
     parents = list(filter(None, map(question.network.port, names.split(","))))
@@ -141,10 +167,10 @@ def _unannounced(question: Question, port: LogicalPort, row: nb.LogicalSwitchPor
     faults = [next(port_faults(question, parent), None) for parent in parents if not parent.kind]
     if faults and all(faults) and faults[0]:
         return replace(faults[0], sentence=f"{called(port)} is a virtual port, and its parent {faults[0].sentence}")
-    return Evidence(fact, _of(row, "options"), fate=lost_if(SwitchPortOptions.virtual_parents not in row.options))
+    return Fault(fact, _of(row, "options"), fate=lost_if(SwitchPortOptions.virtual_parents not in row.options))
 
 
-def _on_absent_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Evidence:
+def _on_absent_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Fault:
     """The cause if none of the hosts that a port requests is registered."""
     wanted = REQUESTED(row.options)
     hosts = all_hosts(question.network)
@@ -163,7 +189,7 @@ def _on_absent_host(question: Question, port: LogicalPort, row: nb.LogicalSwitch
     )
 
 
-def _on_wrong_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Evidence | None:
+def _on_wrong_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Fault | None:
     """The cause if the port's interface is on a host that it does not request: on this one, or on one that reports
     that.
     """
@@ -185,7 +211,7 @@ def is_plugged_here(question: Question, port: LogicalPort) -> bool:
     return any(InterfaceIds.iface_id(each.external_ids) == port.name for each in question.interfaces)
 
 
-def unplugged_localport(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
+def unplugged_localport(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Fault]:
     """The cause if the sender is on this host, and a port that each host serves by itself has no interface here."""
     sender = question.start.port
     if (
@@ -198,10 +224,10 @@ def unplugged_localport(question: Question, port: LogicalPort, row: nb.LogicalSw
         remedy = ports.interface_fix(Blank("DEVICE"), {InterfaceIds.iface_id: port.name}).but(
             need=PlugLocalPort(host), is_northbound=True
         )
-        yield Evidence(f"{called(port)} has no interface on {host}", _of(row, "type"), (remedy,))
+        yield Fault(f"{called(port)} has no interface on {host}", _of(row, "type"), (remedy,))
 
 
-def _in_vm(question: Question, row: nb.LogicalSwitchPort, parent: str) -> Iterator[Evidence]:
+def _in_vm(question: Question, row: nb.LogicalSwitchPort, parent: str) -> Iterator[Fault]:
     """Causes for a container whose parent port is missing or unbound, or that is not bound although its parent is."""
     vm = question.northbound.named(nb.LogicalSwitchPort, parent)
     port = question.network.port(parent)
@@ -211,12 +237,12 @@ def _in_vm(question: Question, row: nb.LogicalSwitchPort, parent: str) -> Iterat
     names = {each.name for each in question.northbound.where(nb.LogicalSwitchPort, "type", "")} - {row.name}
     near = next((Guess(name, "VM", "its name is similar") for name in nearest(parent, sorted(names), 0.5)), Blank("VM"))
     remedy = set_port(row.name, "parent_name", near)
-    yield Evidence(
+    yield Fault(
         f"{row.name} is a container in {parent}, and there is no port {parent}", _of(row, "parent_name"), (remedy,)
     )
 
 
-def _left_out(question: Question, row: nb.LogicalSwitchPort, parent: LogicalPort) -> Iterator[Evidence]:
+def _left_out(question: Question, row: nb.LogicalSwitchPort, parent: LogicalPort) -> Iterator[Fault]:
     """The cause if a container has a VLAN tag, but its parent's host has not claimed it."""
     host = host_at(question.network, question.network.host_of(parent))
     subject = ports.Port(row.name, row.options, row.uuid)
@@ -228,10 +254,10 @@ def _left_out(question: Question, row: nb.LogicalSwitchPort, parent: LogicalPort
         )
         yield replace(fault, fate=lost_if(is_far))
     elif row.tag:
-        yield Evidence(f"{row.name} is a container in {parent.name}, and no host has bound it", _of(row, "parent_name"))
+        yield Fault(f"{row.name} is a container in {parent.name}, and no host has bound it", _of(row, "parent_name"))
 
 
-def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Evidence:
+def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Fault:
     """The cause if no host has claimed the port.
 
     Looks for a local interface with a wrong `iface-id-ver`, or a missing or misspelled `iface-id`.
@@ -247,7 +273,7 @@ def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort)
         fact = (
             f"{called(port)} is not bound to a host, although interface {broken.name} on this host names it: {reason}"
         )
-        return Evidence(fact, Row("Interface", broken.name, "error" if broken.error else "external_ids"))
+        return Fault(fact, Row("Interface", broken.name, "error" if broken.error else "external_ids"))
     # Ignore interfaces whose `iface-id` names an existing port, because that is not a misspelling.
     iface_ids = {name: iface_id for name, iface_id in iface_ids.items() if question.network.port(iface_id) is None}
     near = nearest(port.name, iface_ids.values(), 0.7)
@@ -265,17 +291,17 @@ def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort)
     )
 
 
-def not_up(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
+def not_up(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Fault]:
     """The cause if the port is bound, but not yet up."""
     if question.on_hosts and port.kind == "" and port.chassis and row.up is False:
-        yield Evidence(
+        yield Fault(
             f"{called(port)} is bound to a host, but is not up yet",
             _of(row, "up"),
             (command("ovn-nbctl", "--wait=hv", "sync"),),
         )
 
 
-def duplicate_addresses(question: Question) -> Iterator[Evidence]:
+def duplicate_addresses(question: Question) -> Iterator[Fault]:
     """The causes if the path depends on an IP or MAC address that two ports of a switch have.
 
     Either may get the packets.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import ip_address
 
 from pyovn.catalogue.entries import entries_listing, with_entry
-from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.catalogue.fix import Blank, Guess
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
@@ -39,12 +39,12 @@ from pyovn.schemas import nb
 from pyovn.schemas.sb_settings import PortOptions
 
 
-def no_router(question: Question, leg: Leg) -> Evidence:
+def no_router(question: Question, leg: Leg) -> Fault:
     """The cause for a sender whose subnet has no router, or that has no route."""
     network = question.network
     destination = parse_address(leg.destination)
     if leg.port.kind == "localnet" and (routers := routers_near(network, leg.port.datapath, address_of(leg.source))):
-        return Evidence(f"{lacks_route(network, routers[0], leg.destination)} for the packets from {leg.source}")
+        return Fault(f"{lacks_route(network, routers[0], leg.destination)} for the packets from {leg.source}")
     for lease in leases(network, leg.port.datapath, network.port_number(leg.port.name)):
         if destination and is_within(leg.source, lease.row.cidr) and lease.lacks_route(destination):
             return _without_route(question, leg, lease.row)
@@ -53,7 +53,7 @@ def no_router(question: Question, leg: Leg) -> Evidence:
     return without_router(question, leg.port, leg.source)
 
 
-def _without_route(question: Question, leg: Leg, row: nb.DHCPOptions) -> Evidence:
+def _without_route(question: Question, leg: Leg, row: nb.DHCPOptions) -> Fault:
     """The cause if DHCP options have no default route."""
     routers = question.routers(question.network.datapath(leg.port.datapath))
     router = next((str(own.ip) for _, own in routers if is_within(str(own.ip), row.cidr)), Blank("ROUTER"))
@@ -63,12 +63,10 @@ def _without_route(question: Question, leg: Leg, row: nb.DHCPOptions) -> Evidenc
         settings.append("options:classless_static_route=" + atom(f"{{{routes}}}"))
     decided = Row("DHCP_Options", row.cidr, "options", row.uuid)
     remedy = nbctl("set", "DHCP_Options", row.uuid, *settings)
-    return Evidence(
-        f"DHCP gives {leg.port.name} no router, so it has no route to {leg.destination}", decided, (remedy,)
-    )
+    return Fault(f"DHCP gives {leg.port.name} no router, so it has no route to {leg.destination}", decided, (remedy,))
 
 
-def unanswered(question: Question, leg: Leg) -> Evidence:
+def unanswered(question: Question, leg: Leg) -> Fault:
     """The cause for a next hop that does not answer ARP."""
     switch = question.network.datapath(leg.port.datapath)
     for side, address in question.routers(switch):
@@ -88,7 +86,7 @@ def unanswered(question: Question, leg: Leg) -> Evidence:
     return cause or _not_beside(question, leg, leg.next_hop)
 
 
-def _moved_gateway(question: Question, leg: Leg) -> Evidence | None:
+def _moved_gateway(question: Question, leg: Leg) -> Fault | None:
     """The cause if a VM's stated routes lead to an address that the only router of its subnet does not have."""
     switch = question.network.datapath(leg.port.datapath)
     guest = question.network.guests.get(leg.port.name)
@@ -102,10 +100,10 @@ def _moved_gateway(question: Question, leg: Leg) -> Evidence | None:
         return None
     fact = f"{called(leg.port)} uses the router {leg.next_hop}, but the router port {port.name} has {own.ip}"
     remedy = nbctl("add", "Logical_Router_Port", port.name, "networks", atom(f"{leg.next_hop}/{own.network.prefixlen}"))
-    return Evidence(fact, Row("Logical_Router_Port", port.name, "networks"), (remedy,))
+    return Fault(fact, Row("Logical_Router_Port", port.name, "networks"), (remedy,))
 
 
-def _not_beside(question: Question, leg: Leg, address: str) -> Evidence:
+def _not_beside(question: Question, leg: Leg, address: str) -> Fault:
     """The cause for an address that the sender expects on its own switch, but that is not there."""
     switch = question.network.datapath(leg.port.datapath)
     port = (question.start if leg is question.back else question.goal).port
@@ -120,7 +118,7 @@ def _not_beside(question: Question, leg: Leg, address: str) -> Evidence:
     decided = Row("Logical_Switch", called(other), "ports", other.northbound)
     is_at_home = any(ip_address(address) in own.network for _, own in question.routers(other))
     if is_at_home or any(address in ips_of(each) for each in question.network.ports(switch.uuid)):
-        return Evidence(f"{fact}, which are separate networks with the same addresses", decided)
+        return Fault(f"{fact}, which are separate networks with the same addresses", decided)
     row = question.northbound.named(nb.LogicalSwitchPort, port.name)
     member = row.uuid if row else Blank("PORT")
     target = Guess(question.record(switch), "SWITCH", "it is the sender's switch")
@@ -137,10 +135,10 @@ def _not_beside(question: Question, leg: Leg, address: str) -> Evidence:
         "ports",
         member,
     )
-    return Evidence(fact, decided, (nbctl(*words, joins=True),))
+    return Fault(fact, decided, (nbctl(*words, joins=True),))
 
 
-def no_such_address(question: Question, switch: Datapath, address: str) -> Evidence:
+def no_such_address(question: Question, switch: Datapath, address: str) -> Fault:
     """The cause for an address that no port has.
 
     It is uncertain if some port has only a MAC address in the databases.
@@ -159,17 +157,17 @@ def no_such_address(question: Question, switch: Datapath, address: str) -> Evide
     undescribed = [port for port in ports if not port.kind and missing_guest(question.network, port)]
     if names := [port.name for port in undescribed if port.addresses and not ips_of(port) and port not in ends]:
         fact = f"the databases have no IP address for {some_of(names)}; use {names[0]}@{address} if you mean that port"
-        return Evidence(fact, decided, fate=Fate.PERHAPS_LOST, missing=missing_place(question.network, address))
+        return Fault(fact, decided, fate=Fate.PERHAPS_LOST, missing=missing_place(question.network, address))
     fact = f"no port on {place(switch)} has the address {address}"
     for port in ports:
         if not port.kind and (entries := [each for each in port.security if address in each.split()]):
             return _only_secured(port, entries, f"{fact}, which only the port_security of {called(port)} lists")
     if address in question.goal.addresses and any(not port.security and port not in ends for port in undescribed):
         fact += f"; if a VM has added it, as keepalived does, ask about VM@{address}"
-    return Evidence(fact, decided)
+    return Fault(fact, decided)
 
 
-def unlisted_machine(question: Question, leg: Leg, port: LogicalPort) -> Evidence | None:
+def unlisted_machine(question: Question, leg: Leg, port: LogicalPort) -> Fault | None:
     """The cause if a request leaves for a neighbor on a segment whose machines the user has all listed, and is for none
     of them.
     """
@@ -183,13 +181,13 @@ def unlisted_machine(question: Question, leg: Leg, port: LogicalPort) -> Evidenc
     return replace(cause, sentence=f"{cause.sentence}, and no VIP, NAT rule or stated machine has it")
 
 
-def _only_secured(port: LogicalPort, entries: list[str], fact: str) -> Evidence:
+def _only_secured(port: LogicalPort, entries: list[str], fact: str) -> Fault:
     """The cause for an address that these entries of a port's `port_security` have, but its `addresses` lack."""
     remedy = nbctl("lsp-set-addresses", port.name, *dict.fromkeys([*entries, *port.configured_addresses]))
-    return Evidence(fact, Row("Logical_Switch_Port", port.name, "addresses"), (remedy,))
+    return Fault(fact, Row("Logical_Switch_Port", port.name, "addresses"), (remedy,))
 
 
-def in_port_security(question: Question, switch: Datapath, address: str) -> Evidence | None:
+def in_port_security(question: Question, switch: Datapath, address: str) -> Fault | None:
     """The cause if no port of a switch has an address, but a VM there is allowed to use it, and may answer
     ARP for it.
     """
@@ -200,11 +198,11 @@ def in_port_security(question: Question, switch: Datapath, address: str) -> Evid
     allowed = (port for port in ports if not port.kind and port is not question.goal.port and may_use(port, wanted))
     for port in allowed:
         if missing := missing_guest(question.network, port):
-            return Evidence(held_by(address, port), fate=Fate.PERHAPS_LOST, missing=missing)
+            return Fault(held_by(address, port), fate=Fate.PERHAPS_LOST, missing=missing)
     return None
 
 
-def closed_port(question: Question, leg: Leg, last: TraceStep) -> Evidence:
+def closed_port(question: Question, leg: Leg, last: TraceStep) -> Fault:
     """The cause for a router port that accepts or sends nothing."""
     port = question.network.port_at(last.packet[INPORT if last.stage == Stage.LR_IN_ADMISSION else OUTPORT])
     row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
@@ -219,12 +217,10 @@ def closed_port(question: Question, leg: Leg, last: TraceStep) -> Evidence:
             return cause
         return distant_gateway(question, port)
     direction = "in" if last.stage == Stage.LR_IN_ADMISSION else "out"
-    return found or Evidence(
-        f"{place(last.datapath)} lets no packets {direction} through the port {port and port.name}"
-    )
+    return found or Fault(f"{place(last.datapath)} lets no packets {direction} through the port {port and port.name}")
 
 
-def unknown(question: Question, leg: Leg, last: TraceStep) -> Evidence:
+def unknown(question: Question, leg: Leg, last: TraceStep) -> Fault:
     """The cause for a destination MAC address that no port of the switch has."""
     name = called(last.datapath)
     mac = format_mac(last.packet[slot.ETH_DST])
@@ -247,13 +243,13 @@ def unknown(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         if cause := missing_router(question, last.datapath, hop, is_next_hop=hop != leg.seen_destination):
             return cause
     fact = with_missing_uplink(question, last.datapath, f"no port of switch {name} has the MAC address {mac}")
-    return Evidence(fact, Row("Logical_Switch", name, "ports", last.datapath.northbound))
+    return Fault(fact, Row("Logical_Switch", name, "ports", last.datapath.northbound))
 
 
-def _other_mac(side: LogicalPort, port: LogicalPort) -> Evidence:
+def _other_mac(side: LogicalPort, port: LogicalPort) -> Fault:
     """The cause if a switch's router port has a different MAC address than its peer."""
     advertised, own = (format_mac(mac_in(each.addresses)) for each in (side, port))
     fact = f"{side.name} has the MAC address {advertised}, but its router port {port.name} has {own}"
     wrong = next(iter(entries_listing(side.configured_addresses, advertised)), None)
     remedy = nbctl("lsp-set-addresses", side.name, *with_entry(side.configured_addresses, "router", instead_of=wrong))
-    return Evidence(fact, Row("Logical_Switch_Port", side.name, "addresses"), (remedy,))
+    return Fault(fact, Row("Logical_Switch_Port", side.name, "addresses"), (remedy,))

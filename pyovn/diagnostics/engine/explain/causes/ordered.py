@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import chain
 
-from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import is_certain, is_testable, northbound_changes
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.balancing import emptied_balancers
@@ -36,7 +36,7 @@ HOST_TABLES = ("Chassis", "Interface", "Port_Binding", "MAC_Binding")
 """The tables that hosts write."""
 
 
-def causes(question: Question) -> Iterator[Evidence]:
+def causes(question: Question) -> Iterator[Fault]:
     """Every cause that stops the packet or its reply. The first one is reported as the answer."""
     first_port = question.entry if question.is_from_other_zone else question.start.port
     yield from port_faults(question, first_port)
@@ -58,7 +58,7 @@ def causes(question: Question) -> Iterator[Evidence]:
     yield from _after_stale_bindings(question, traced_losses)
 
 
-def is_forbidden(question: Question, cause: Evidence) -> bool:
+def is_forbidden(question: Question, cause: Fault) -> bool:
     """Whether an ACL or port security is the cause.
 
     Conntrack drops packets in the same stages, as a consequence of other faults.
@@ -69,27 +69,27 @@ def is_forbidden(question: Question, cause: Evidence) -> bool:
     return any(leg.is_refused for leg in question.legs) and not is_by_conntrack
 
 
-def is_of_host(cause: Evidence) -> bool:
+def is_of_host(cause: Fault) -> bool:
     """Whether a cause lies on a host, and not in the northbound database."""
     if cause.remedy:
         return not northbound_changes(cause.remedy)
     return cause.row is not None and cause.row.table in HOST_TABLES
 
 
-def _blame(cause: Evidence, fault: Evidence) -> Evidence:
+def _blame(cause: Fault, fault: Fault) -> Fault:
     """A loss with the row and the fix of the fault behind it."""
     return replace(
         cause,
         sentence=f"{cause.sentence}; {fault.sentence}",
         row=fault.row,
         remedy=fault.remedy,
-        is_fault=fault.is_fault,
+        is_row_wrong=fault.is_row_wrong,
     )
 
 
-def _with_fault_beside_path(question: Question, cause: Evidence) -> Evidence:
+def _with_fault_beside_path(question: Question, cause: Fault) -> Fault:
     """`cause` with a fault beside the path, if it is no fault itself, and has no fix or only one with blanks."""
-    if cause.is_fault or is_testable(cause.remedy) or is_of_host(cause):
+    if cause.is_row_wrong or is_testable(cause.remedy) or is_of_host(cause):
         return cause
     for fault in chain.from_iterable(search(question) for search in BESIDE_PATH):
         if fault.row != cause.row and (is_testable(fault.remedy) or not cause.remedy):
@@ -97,7 +97,7 @@ def _with_fault_beside_path(question: Question, cause: Evidence) -> Evidence:
     return cause
 
 
-def _with_known_faults(question: Question, cause: Evidence) -> list[Evidence]:
+def _with_known_faults(question: Question, cause: Fault) -> list[Fault]:
     """`cause`, followed by the faults that the checks of `pyovn problems` find near the path.
 
     The best of them gives `cause` its row and its fix, unless `cause` has a better fix itself. A test may still prefer
@@ -120,35 +120,35 @@ def _with_known_faults(question: Question, cause: Evidence) -> list[Evidence]:
     return [replace(explanations[0], alternatives=alternatives), *notes[1:]]
 
 
-def _outranks(cause: Evidence, fault: Evidence) -> bool:
+def _outranks(cause: Fault, fault: Fault) -> bool:
     """Whether the trace's own cause is a better answer than a fault near the path."""
-    is_wrong_row = cause.is_fault and not is_of_host(cause)
+    is_wrong_row = cause.is_row_wrong and not is_of_host(cause)
     has_better_fix = is_testable(cause.remedy) and not is_testable(fault.remedy)
     return is_wrong_row or has_better_fix or is_certain(cause.remedy)
 
 
-def _fix_quality(cause: Evidence) -> tuple[bool, bool, bool]:
+def _fix_quality(cause: Fault) -> tuple[bool, bool, bool]:
     return is_certain(cause.remedy), is_testable(cause.remedy), bool(cause.remedy)
 
 
-def _as_note(cause: Evidence, fault: Evidence) -> Evidence:
+def _as_note(cause: Fault, fault: Fault) -> Fault:
     return replace(fault, sentence=f"near the path, {fault.sentence}", fate=cause.fate)
 
 
-def _is_same_row(one: Evidence, other: Evidence) -> bool:
+def _is_same_row(one: Fault, other: Fault) -> bool:
     if one.row is None or other.row is None or one.row.table != other.row.table:
         return False
     return one.row.uuid == other.row.uuid if one.row.uuid and other.row.uuid else one.row.name == other.row.name
 
 
-def _is_same_fault(cause: Evidence, fault: Evidence) -> bool:
+def _is_same_fault(cause: Fault, fault: Fault) -> bool:
     """Whether the trace has already named the column of a fault, or its row with a fix."""
     if cause.row is None or fault.row is None or not _is_same_row(cause, fault):
         return False
     return cause.row.column == fault.row.column or bool(northbound_changes(cause.remedy))
 
 
-def _after_stale_bindings(question: Question, traced_losses: list[Evidence]) -> Iterator[Evidence]:
+def _after_stale_bindings(question: Question, traced_losses: list[Fault]) -> Iterator[Fault]:
     """Put stale MAC bindings before the other causes.
 
     If the misdirected request is lost, the others are only its consequences.

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import IPv4Interface, IPv6Interface, ip_address
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.catalogue.fix import Blank, Guess
+from pyovn.catalogue.fault import Fate, Fault, Row
+from pyovn.catalogue.fix import Blank, Fix, Guess
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.new_links import gateway_host
@@ -53,7 +53,7 @@ def as_uplink_address(address: object) -> Guess:
     return Guess(str(address), "EXTERNAL_IP", "it is the address of the router's uplink")
 
 
-def unknown_outside(question: Question) -> Iterator[Evidence]:
+def unknown_outside(question: Question) -> Iterator[Fault]:
     """The cause for a packet from the internet to a private address."""
     if question.start.port is not None:
         return
@@ -66,14 +66,14 @@ def unknown_outside(question: Question) -> Iterator[Evidence]:
     port = question.goal.port
     fact = f"{address} is a private address"
     if port is None or address not in ips_of(port):
-        yield Evidence(f"{fact}, to which the internet has no route; name a machine on a physical network")
+        yield Fault(f"{fact}, to which the internet has no route; name a machine on a physical network")
     elif vips := _forwarding_vips(question, address):
-        yield Evidence(f"{fact}; a load balancer forwards {some_of(vips)} to it, so ask about that address and port")
+        yield Fault(f"{fact}; a load balancer forwards {some_of(vips)} to it, so ask about that address and port")
     else:
         yield _no_external_address(question, port, address)
 
 
-def _no_external_address(question: Question, port: LogicalPort, address: str) -> Evidence:
+def _no_external_address(question: Question, port: LogicalPort, address: str) -> Fault:
     """The cause if no NAT rule or load balancer leads to a VM's private address."""
     router, external_ip = _free_address(question, port)
     remedy = _publish_command(question, port, router, external_ip, address)
@@ -83,10 +83,10 @@ def _no_external_address(question: Question, port: LogicalPort, address: str) ->
         family = "IPv6 " if question.ipv6 else "IPv4 "
     fact = f"{called(port)} has only the {family}address {address}, which is unreachable from outside"
     culprit = Row("Logical_Router", router, "nat")
-    return Evidence(f"{fact}: no NAT rule gives it an external address", culprit, (remedy,))
+    return Fault(f"{fact}: no NAT rule gives it an external address", culprit, (remedy,))
 
 
-def unknown_entry(question: Question) -> Iterator[Evidence]:
+def unknown_entry(question: Question) -> Iterator[Fault]:
     """The cause if a sender without a port does not get in from a physical network, but may come another way."""
     network = question.network
     start = question.start
@@ -96,20 +96,20 @@ def unknown_entry(question: Question) -> Iterator[Evidence]:
 
     if not question.is_from_other_zone and is_inside_address(network, start):
         fact = f"{start.name} is an address of a router, a NAT rule or a load balancer, and not of a machine outside"
-        yield Evidence(f"{fact}; name the VM behind it", fate=Fate.PERHAPS_LOST)
+        yield Fault(f"{fact}; name the VM behind it", fate=Fate.PERHAPS_LOST)
     elif cause := _entry_through_vm(question):
         yield cause
     elif question.entry is None and goal.port is None and not is_inside_address(network, goal):
         fact = f"neither {start.name} nor {goal.name} is in this network; name a VM, a VIP or a NAT address"
-        yield Evidence(fact, fate=Fate.PERHAPS_LOST)
+        yield Fault(fact, fate=Fate.PERHAPS_LOST)
     elif _is_unclaimed_neighbor(question) and all_remote_ports(network):
         fact = f"this availability zone does not have {goal.name}, but another zone or a machine outside may"
-        yield Evidence(fact, fate=Fate.PERHAPS_LOST)
+        yield Fault(fact, fate=Fate.PERHAPS_LOST)
     elif question.entry is None and (cause := _entry_through_zone(question)):
         yield cause
 
 
-def _entry_through_vm(question: Question) -> Evidence | None:
+def _entry_through_vm(question: Question) -> Fault | None:
     """The cause if the sender's address may be behind a VM."""
     start = question.start
     address = parse_address(start.key)
@@ -124,10 +124,10 @@ def _entry_through_vm(question: Question) -> Evidence | None:
 
     # Name the receiver itself only if there is no other VM.
     vm = min(ports, key=lambda port: port is question.goal.port)
-    return Evidence(may_be_behind(start.name, vm), fate=Fate.PERHAPS_LOST, missing=missing)
+    return Fault(may_be_behind(start.name, vm), fate=Fate.PERHAPS_LOST, missing=missing)
 
 
-def _entry_through_zone(question: Question) -> Evidence | None:
+def _entry_through_zone(question: Question) -> Fault | None:
     """The cause if another availability zone is linked to the receiver. Records its port in `remote_exits`."""
     network = question.network
     goal = question.goal
@@ -141,7 +141,7 @@ def _entry_through_zone(question: Question) -> Evidence | None:
     name = ports[0].name
     network.remote_exits.add(name)
     fact = f"no physical network leads to {goal.name}, but the availability zone behind {name} may forward the packets"
-    return Evidence(f"{fact}; ask in that zone", fate=Fate.PERHAPS_LOST)
+    return Fault(f"{fact}; ask in that zone", fate=Fate.PERHAPS_LOST)
 
 
 def _is_unclaimed_neighbor(question: Question) -> bool:
@@ -154,7 +154,7 @@ def _is_unclaimed_neighbor(question: Question) -> bool:
     return is_unanswered and goal.port is None and not is_inside_address(question.network, goal)
 
 
-def decided_elsewhere(question: Question) -> Iterator[Evidence]:
+def decided_elsewhere(question: Question) -> Iterator[Fault]:
     """The first cause if the traffic from another availability zone to an address that no port has fails.
 
     In ovn-kubernetes, the sender's own zone translates VIPs, and sends packets for external addresses to its own
@@ -164,10 +164,10 @@ def decided_elsewhere(question: Question) -> Iterator[Evidence]:
         fact = (
             f"{question.start.name} is in another availability zone, which may translate {question.there.destination}"
         )
-        yield Evidence(f"{fact} or route it another way; ask in that zone", fate=Fate.PERHAPS_LOST)
+        yield Fault(f"{fact} or route it another way; ask in that zone", fate=Fate.PERHAPS_LOST)
 
 
-def answered_by_host(question: Question, leg: Leg) -> Iterator[Evidence]:
+def answered_by_host(question: Question, leg: Leg) -> Iterator[Fault]:
     """The cause if a gateway router refuses a request that its host may answer, because they share the address."""
     if leg.journey and question.goal.port is None:
         yield from (replace(cause, fate=Fate.PERHAPS_LOST) for cause in for_host(question.network, leg.journey))
@@ -201,7 +201,7 @@ def _with_port(address: str, port: int) -> str:
     return address + f":{port}"
 
 
-def _publish_command(question: Question, port: LogicalPort, router: str, outside: str, inside: str) -> str:
+def _publish_command(question: Question, port: LogicalPort, router: str, outside: str, inside: str) -> Fix:
     """The command that exposes a VM externally: a load balancer for one L4 port, or else a NAT rule."""
     traffic = question.traffic
     need = Publish(router, port, inside, outside, traffic.protocol, traffic.port)
@@ -238,7 +238,7 @@ def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
     return router, Blank("EXTERNAL_IP")
 
 
-def untranslated(question: Question, leg: Leg) -> Iterator[Evidence]:
+def untranslated(question: Question, leg: Leg) -> Iterator[Fault]:
     """Causes for a NAT rule on a router without a gateway chassis."""
     network = question.network
     address = leg.destination
@@ -264,14 +264,14 @@ def _switches_with_subnet(network: ReadNetwork, router: str, address: str) -> li
     return [peer.datapath for peer in map(network.peer, ports) if peer]
 
 
-def without_gateway(question: Question, router: str, switch: str, fact: str) -> Evidence | None:
+def without_gateway(question: Question, router: str, switch: str, fact: str) -> Fault | None:
     """The cause if a router's port on a switch has no gateway chassis, so that no host applies its NAT rules."""
     ports = [port for port, _ in question.network.routers(switch) if port.datapath == router]
     if not ports or any(map(has_gateway, ports)):
         return None
     remedy = nbctl("lrp-set-gateway-chassis", ports[0].name, gateway_host(question, switch))
     culprit = Row("Logical_Router_Port", ports[0].name, "gateway_chassis")
-    return Evidence(f"{fact}, but no port with a gateway chassis, where it would apply", culprit, (remedy,))
+    return Fault(f"{fact}, but no port with a gateway chassis, where it would apply", culprit, (remedy,))
 
 
 def applied_rule(question: Question, leg: Leg, stage: Stage) -> nb.NAT | None:
@@ -286,28 +286,28 @@ def rule_row(row: nb.NAT, column: str) -> Row:
     return Row("NAT", f"{row.type} {row.external_ip}", column, row.uuid)
 
 
-def by_nat(question: Question, there: Leg, fact: str) -> Evidence:
+def by_nat(question: Question, there: Leg, fact: str) -> Fault:
     """The cause if a NAT rule translates only the request or only the reply."""
     back = question.back
     if rule := applied_rule(question, there, Stage.LR_IN_DNAT):
         fact += f": the {rule.type} rule for {rule.logical_ip} translates only the request"
-        return Evidence(fact, rule_row(rule, "logical_ip"))
+        return Fault(fact, rule_row(rule, "logical_ip"))
     if back and (rule := applied_rule(question, back, Stage.LR_OUT_SNAT)):
         fact += f": the {rule.type} rule for {rule.logical_ip} translates only the reply"
-        return Evidence(fact, rule_row(rule, "logical_ip"))
+        return Fault(fact, rule_row(rule, "logical_ip"))
     if not back or not back.seen_source or there.seen_destination != there.destination:
-        return Evidence(fact)
+        return Fault(fact)
 
     for row in question.northbound.where(nb.LoadBalancer):
         if LoadBalancerOptions.use_stateless_nat(row.options) and back.seen_source in map(without_port, row.vips):
             name = question.balancer_name(row)
             remedy = nbctl("remove", "Load_Balancer", row.uuid, "options", "use_stateless_nat")
             fact += f": load balancer {name} has use_stateless_nat, so it translates every reply of its backends"
-            return Evidence(fact, Row("Load_Balancer", name, "options", row.uuid), (remedy,))
-    return Evidence(fact)
+            return Fault(fact, Row("Load_Balancer", name, "options", row.uuid), (remedy,))
+    return Fault(fact)
 
 
-def only_for_snat(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
+def only_for_snat(question: Question, leg: Leg, last: TraceStep) -> Fault | None:
     """The cause if a router has dropped a request for an address that only its snat rules have."""
     router = last.datapath
     address = leg.seen_destination
@@ -321,15 +321,15 @@ def only_for_snat(question: Question, leg: Leg, last: TraceStep) -> Evidence | N
     fact = f"{called(router)} has only a snat rule for {address}, which lets in replies but no new connections"
     is_shared = len(rules) > 1 or any(str(own) == address for _, own in router_addresses(question.network))
     if is_shared or not owners(question.network, rule.logical_ip):
-        return Evidence(fact, rule_row(rule, "type"))
+        return Fault(fact, rule_row(rule, "type"))
 
     # A rule that gives one VM an address of its own differs from a floating IP only in its type.
     new_type = Guess("dnat_and_snat", "TYPE", "the rule gives one VM an address of its own")
     remedy = nbctl("set", "NAT", rule.uuid, "type=" + new_type)
-    return Evidence(fact, rule_row(rule, "type"), (remedy,))
+    return Fault(fact, rule_row(rule, "type"), (remedy,))
 
 
-def without_snat(question: Question, leg: Leg) -> Iterator[Evidence]:
+def without_snat(question: Question, leg: Leg) -> Iterator[Fault]:
     """The cause for a packet that leaves without SNAT, because the rule's router has no gateway chassis."""
     if not leg.arrived or not leg.departed or not leg.journey:
         return
@@ -360,7 +360,7 @@ def snat_without_gateway(
             yield router, covered
 
 
-def private_source(question: Question, leg: Leg) -> Iterator[Evidence]:
+def private_source(question: Question, leg: Leg) -> Iterator[Fault]:
     """Causes for a packet that leaves with a private source address, to which external hosts cannot reply."""
     if not leg.arrived or leg.departed is None or leg.departed.kind not in PHYSICAL or is_private(leg.seen_destination):
         return
@@ -383,7 +383,7 @@ def private_source(question: Question, leg: Leg) -> Iterator[Evidence]:
 
 def _snat_fault(
     question: Question, leg: Leg, switch: Datapath, uplink: LogicalPort, address: IPv4Interface | IPv6Interface
-) -> Evidence:
+) -> Fault:
     """Explain why a router has not given a packet the `address` of its `uplink` on `switch` as the source."""
     network = question.network
     router = network.datapath(uplink.datapath)
@@ -398,14 +398,14 @@ def _snat_fault(
     if is_translated and any(uplink in gateways_of_one_host(network, ip)[1:] for ip in ips_of(uplink)):
         fact = f"it leaves router {called(router)} with the address {source}"
         doubt = "the databases do not show whether the host's provider bridge translates that"
-        return Evidence(f"{fact}, and {doubt}", fate=Fate.PERHAPS_LOST)
+        return Fault(f"{fact}, and {doubt}", fate=Fate.PERHAPS_LOST)
 
     applied = applied_rule(question, leg, Stage.LR_OUT_SNAT)
     if is_translated and applied and any(rule.uuid == applied.uuid for rule in rules):
         problem = f"it leaves with the address {source}, to which external machines cannot reply"
         remedy = nbctl("set", "NAT", applied.uuid, "external_ip=" + atom(external_ip))
         fact = f"{problem}: {uplink.name} is on {address.network}"
-        return Evidence(fact, rule_row(applied, "external_ip"), (remedy,))
+        return Fault(fact, rule_row(applied, "external_ip"), (remedy,))
 
     problem = f"it leaves with its own address {source}, to which external machines cannot reply"
     covering = next((rule for rule in rules if is_within(source, rule.logical_ip)), None)
@@ -419,22 +419,22 @@ def _snat_fault(
     if others:
         prefixes = [rule.logical_ip for rule in others]
         fact = f"{problem}: the snat rule of {called(router)} is for {some_of(prefixes)}"
-        return Evidence(fact, rule_row(others[0], "logical_ip"), (add_rule,))
+        return Fault(fact, rule_row(others[0], "logical_ip"), (add_rule,))
 
     culprit = Row("Logical_Router", called(router), "nat", router.northbound)
-    return Evidence(f"{problem}: {called(router)} has no snat rule", culprit, (add_rule,))
+    return Fault(f"{problem}: {called(router)} has no snat rule", culprit, (add_rule,))
 
 
-def _not_applied(rule: nb.NAT, fact: str, uplink_address: IPv4Interface | IPv6Interface) -> Evidence:
+def _not_applied(rule: nb.NAT, fact: str, uplink_address: IPv4Interface | IPv6Interface) -> Fault:
     """The cause for a rule that covers a source but has not translated it."""
     prefix = parse_address(rule.logical_ip)
     if rule.type != "snat" and prefix and prefix.has_subnet:
         remedy = nbctl("set", "NAT", rule.uuid, "type=" + GUESSED_SNAT)
-        return Evidence(f"{fact}: only snat accepts a subnet", rule_row(rule, "type"), (remedy,))
+        return Fault(f"{fact}: only snat accepts a subnet", rule_row(rule, "type"), (remedy,))
     if rule.type == "snat" and not is_within(rule.external_ip, str(uplink_address.network)):
         remedy = nbctl("set", "NAT", rule.uuid, "external_ip=" + atom(as_uplink_address(uplink_address.ip)))
-        return Evidence(fact, rule_row(rule, "external_ip"), (remedy,))
-    return Evidence(fact, rule_row(rule, "external_ip"))
+        return Fault(fact, rule_row(rule, "external_ip"), (remedy,))
+    return Fault(fact, rule_row(rule, "external_ip"))
 
 
 def _snat_rules(network: ReadNetwork, router: str) -> list[nb.NAT]:

@@ -5,7 +5,7 @@ A cloud reverts manual changes, so a fix must be made there.
 
 from __future__ import annotations
 
-from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fault import Row
 from pyovn.catalogue.fix import Fix, guesses_of, northbound_changes, notes_of, offered
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.question import Question
@@ -21,7 +21,7 @@ _TABLES = {table.__table__: table for table in NORTHBOUND}
 _NAMED = (nb.LogicalSwitch, nb.LogicalRouter, nb.LogicalSwitchPort, nb.LogicalRouterPort, nb.LoadBalancer, nb.PortGroup)
 
 
-def with_safe_fix(question: Question, found: Answer) -> Answer:
+def with_safe_fix(question: Question, found: Answer, *, keeps_sentence: bool = False) -> Answer:
     """The answer with its owner, with the owner's commands instead of northbound changes, and with the notes of its
     commands.
     """
@@ -43,7 +43,7 @@ def with_safe_fix(question: Question, found: Answer) -> Answer:
         owner = f"{subject}, in {cloud.title}" if subject else cloud.title
         # The cloud's sentence names a fault. A *yes* has a fix if one of its backends or routes fails, and keeps its
         # own sentence.
-        sentence = fix.sentence if fix.sentence and not found.reached else found.sentence
+        sentence = fix.sentence if fix.sentence and not (found.reached or keeps_sentence) else found.sentence
         found = replace(found, sentence=sentence, owner=(owner,), advice=advice)
         remedy = fix.commands
     elif cloud is not None and subject:
@@ -54,10 +54,8 @@ def with_safe_fix(question: Question, found: Answer) -> Answer:
     return replace(found, ports_briefly=tuple(ports), remedy=remedy, notes=(*notes_of(remedy), *found.notes))
 
 
-def _has_sample_address(command: str) -> bool:
-    return isinstance(command, Fix) and any(
-        word.partition("/")[0] in INTERNET.addresses for word in command.change or ()
-    )
+def _has_sample_address(command: Fix) -> bool:
+    return any(word.partition("/")[0] in INTERNET.addresses for word in command.change or ())
 
 
 def _owner_of_row(question: Question, row: Row | None) -> tuple[Cloud | None, str]:

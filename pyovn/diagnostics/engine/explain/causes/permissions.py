@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from operator import attrgetter
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fault import Fate, Fault, Row
+from pyovn.catalogue.fix import Fix
 from pyovn.catalogue.neutron import forbidden_fixed_ip
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.engine.explain.causes.machines import disabled
@@ -117,7 +118,7 @@ def _switch_row(switch: Datapath, column: str) -> Row:
     return Row("Logical_Switch", called(switch), column, switch.northbound)
 
 
-def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
+def by_acl(question: Question, leg: Leg, last: TraceStep) -> Fault:
     """The cause for a drop in an ACL stage.
 
     One table evaluates the ACLs, and a later one, `last`, acts on the result. Conntrack is examined first, because the
@@ -142,13 +143,13 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         return _by_datapath(question, last, _untracked_reply(question, switch, subject))
     if is_invalid:
         reason = "it matches no request that conntrack has seen at this port"
-        return Evidence(f"{subject} the reply from {leg.seen_source} as invalid: {reason}", _switch_row(switch, "acls"))
+        return Fault(f"{subject} the reply from {leg.seen_source} as invalid: {reason}", _switch_row(switch, "acls"))
 
     broken = _unparsable_acl(question, evaluation)
     if broken and (fault := known_fault(question, broken, "match")):
         fact = f"{subject} it{when}, and the ACL {broken.priority} that may be meant to allow it does not parse"
         culprit = Row("ACL", f"{broken.direction} {broken.priority}", "match", broken.uuid)
-        return Evidence(f"{fact}: {broken.match}", culprit, fault.remedy)
+        return Fault(f"{fact}: {broken.match}", culprit, fault.remedy)
 
     if acl is None or acl.row.action not in ("drop", "reject"):
         return _without_dropping_acl(question, leg, last, evaluation)
@@ -158,30 +159,30 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         return replace(cause, sentence=f"{subject} it{when}: {cause.sentence}")
     fact = acl.with_match(f"{subject} it{when}")
     culprit = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)
-    return Evidence(fact, culprit, (_allow_command(question, leg, last, acl),))
+    return Fault(fact, culprit, (_allow_command(question, leg, last, acl),))
 
 
-def _without_dropping_acl(question: Question, leg: Leg, last: TraceStep, evaluation: TraceStep) -> Evidence:
+def _without_dropping_acl(question: Question, leg: Leg, last: TraceStep, evaluation: TraceStep) -> Fault:
     """The cause for a drop in an ACL stage, if the packet has matched no `drop` or `reject` ACL."""
     switch = last.datapath
     when = _when(question, leg)
     if not _drops_by_default(question, switch, evaluation):
         fact = f"{place(switch)} drops it{when} by a flow that no northbound ACL explains: {evaluation.match}"
-        return Evidence(fact, _switch_row(switch, "acls"), fate=Fate.PERHAPS_LOST)
+        return Fault(fact, _switch_row(switch, "acls"), fate=Fate.PERHAPS_LOST)
     if cause := unseen_sender(question, evaluation, None, None):
         return replace(cause, sentence=f"default_acl_drop drops it{when}: {cause.sentence}")
     return _by_default(question, leg, last)
 
 
-def _untracked_reply(question: Question, switch: Datapath, subject: str) -> Evidence:
+def _untracked_reply(question: Question, switch: Datapath, subject: str) -> Fault:
     """The cause if conntrack finds the sender's second packet invalid, because it has not seen the reply."""
     fact = f"{subject} it as invalid from the second packet on: the reply has bypassed conntrack"
     acl = _stateless_acl(question, question.back, switch)
     if acl is None:
-        return Evidence(f"{fact}, for example through an allow-stateless ACL", _switch_row(switch, "acls"))
+        return Fault(f"{fact}, for example through an allow-stateless ACL", _switch_row(switch, "acls"))
     culprit = Row("ACL", f"{acl.holder} {acl.row.direction} {acl.row.priority}", "action", acl.row.uuid)
     remedy = nbctl("set", "ACL", acl.row.uuid, "action=allow-related")
-    return Evidence(f"{fact} through an allow-stateless ACL: {acl.title}", culprit, (remedy,))
+    return Fault(f"{fact} through an allow-stateless ACL: {acl.title}", culprit, (remedy,))
 
 
 def _stateless_acl(question: Question, leg: Leg | None, switch: Datapath) -> AttachedAcl | None:
@@ -199,7 +200,7 @@ def _steps_on(leg: Leg | None, switch: Datapath) -> list[TraceStep]:
     return [step for step in leg.tables if step.datapath is switch]
 
 
-def _by_datapath(question: Question, last: TraceStep, cause: Evidence) -> Evidence:
+def _by_datapath(question: Question, last: TraceStep, cause: Fault) -> Fault:
     """Make the cause for an ACK that conntrack finds invalid uncertain, if the host has the userspace datapath."""
     host = last.host
     if host == ANY_HOST:
@@ -211,7 +212,7 @@ def _by_datapath(question: Question, last: TraceStep, cause: Evidence) -> Eviden
     return replace(cause, sentence=sentence, fate=Fate.PERHAPS_LOST)
 
 
-def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
+def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Fault | None:
     """The cause if a localnet port has dropped a packet as invalid.
 
     That port uses conntrack only on a switch with a load balancer.
@@ -238,11 +239,11 @@ def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Evide
 
     # Suggest no fix for traffic to a VIP of this switch, which needs the load balancer.
     if any(step.stage == Stage.LS_IN_LB and step.hint for step in _steps_on(question.there, switch)):
-        return Evidence(fact, culprit)
-    return Evidence(fact, culprit, (nbctl(*words),))
+        return Fault(fact, culprit)
+    return Fault(fact, culprit, (nbctl(*words),))
 
 
-def by_stateless(question: Question, switch: Datapath, fact: str, need: Allow | None = None) -> Evidence | None:
+def by_stateless(question: Question, switch: Datapath, fact: str, need: Allow | None = None) -> Fault | None:
     """The cause if an `allow-stateless` ACL made the request bypass a switch's conntrack.
 
     `fact` describes the consequence.
@@ -253,7 +254,7 @@ def by_stateless(question: Question, switch: Datapath, fact: str, need: Allow | 
     row = acl.row
     culprit = Row("ACL", f"{row.direction} {row.priority}", "action", row.uuid)
     remedy = nbctl("set", "ACL", row.uuid, "action=allow-related", need=need)
-    return Evidence(f"{fact}, because the request was allowed statelessly: {row.match}", culprit, (remedy,))
+    return Fault(f"{fact}, because the request was allowed statelessly: {row.match}", culprit, (remedy,))
 
 
 def _when(question: Question, leg: Leg) -> str:
@@ -272,7 +273,7 @@ def _drops_by_default(question: Question, switch: Datapath, evaluation: TraceSte
     return any(GlobalOptions.default_acl_drop(row.options) for row in in_zone)
 
 
-def _by_default(question: Question, leg: Leg, last: TraceStep) -> Evidence:
+def _by_default(question: Question, leg: Leg, last: TraceStep) -> Fault:
     """The cause for a drop by `default_acl_drop`."""
     fact = f"no ACL of {place(last.datapath)} allows it{_when(question, leg)}, and NB_Global has default_acl_drop=true"
     options = {ACLOptions.apply_after_lb: "true"} if last.stage == Stage.LS_IN_ACL_AFTER_LB_ACTION else {}
@@ -280,7 +281,7 @@ def _by_default(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     priority = 1 if options else 0
     lowest = nb.ACL(direction="from-lport" if last.is_ingress else "to-lport", priority=priority, options=options)
     remedy = _allow_command(question, leg, last, AttachedAcl(lowest, "switch", ""))
-    return Evidence(fact, Row("NB_Global", ".", "options"), (remedy,))
+    return Fault(fact, Row("NB_Global", ".", "options"), (remedy,))
 
 
 def _unparsable_acl(question: Question, step: TraceStep) -> nb.ACL | None:
@@ -308,7 +309,7 @@ def _port_at(question: Question, leg: Leg, step: TraceStep) -> LogicalPort:
     return question.network.port_at(step.packet[INPORT if step.is_ingress else OUTPORT]) or leg.port
 
 
-def _allow_command(question: Question, leg: Leg, last: TraceStep, acl: AttachedAcl) -> str:
+def _allow_command(question: Question, leg: Leg, last: TraceStep, acl: AttachedAcl) -> Fix:
     """The command that adds an ACL for just this traffic, with a higher priority than the ACL that dropped it."""
     port = _port_at(question, leg, last)
     is_reply = leg is question.back and leg.resolved
@@ -447,7 +448,7 @@ def match_for(
     return match
 
 
-def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Evidence:
+def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Fault:
     """The cause for a drop by port security, which also drops the packets of disabled ports."""
     port = _port_at(question, leg, last)
     row = question.northbound.named(nb.LogicalSwitchPort, port.name)
@@ -462,7 +463,7 @@ def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     return refused_address(question, port, last)
 
 
-def refused_address(question: Question, port: LogicalPort, step: TraceStep) -> Evidence:
+def refused_address(question: Question, port: LogicalPort, step: TraceStep) -> Fault:
     """The cause if the port security of a port does not allow the addresses of a step's packet."""
     packet = step.packet
     ipv6 = packet[slot.ETH_TYPE] == ETH_IPV6
@@ -482,10 +483,10 @@ def refused_address(question: Question, port: LogicalPort, step: TraceStep) -> E
     used = f"{mac} {address}"
     fact = f"port_security of {port.name} does not let it {verb} {used}, only {' or '.join(port.security)}"
     remedy = nbctl("lsp-set-port-security", port.name, *port.security, used, need=AllowAddress(port, address))
-    return Evidence(fact, Row("Logical_Switch_Port", port.name, "port_security", row.uuid if row else ""), (remedy,))
+    return Fault(fact, Row("Logical_Switch_Port", port.name, "port_security", row.uuid if row else ""), (remedy,))
 
 
-def arp_blocked(question: Question, leg: Leg) -> Iterator[Evidence]:
+def arp_blocked(question: Question, leg: Leg) -> Iterator[Fault]:
     """The cause if port security does not let a VM answer ARP for an additional address."""
     port = question.goal.port
     address = parse_address(leg.seen_destination)
@@ -502,4 +503,4 @@ def arp_blocked(question: Question, leg: Leg) -> Iterator[Evidence]:
     fact = f"port_security of {port.name} does not let it answer for {address}, only for {' or '.join(port.security)}"
     entry = f"{format_mac(allowed[0].mac)} {address}"
     remedy = nbctl("lsp-set-port-security", port.name, *port.security, entry, need=AllowAddress(port, str(address)))
-    yield Evidence(fact, Row("Logical_Switch_Port", port.name, "port_security"), (remedy,))
+    yield Fault(fact, Row("Logical_Switch_Port", port.name, "port_security"), (remedy,))

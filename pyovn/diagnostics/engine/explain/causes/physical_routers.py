@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fault import Fate, Fault, Row
+from pyovn.catalogue.fix import Blank, Fix
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.router_ports import missing_router
@@ -35,7 +35,7 @@ from pyovn.northd.pipeline import Stage
 from pyovn.schemas import nb
 
 
-def unlike_stated_routers(question: Question, leg: Leg) -> Iterator[Evidence]:
+def unlike_stated_routers(question: Question, leg: Leg) -> Iterator[Fault]:
     """The causes for a packet that leaves for a physical network, where no stated router takes it."""
     network = question.network
     port = leg.departed
@@ -52,7 +52,7 @@ def unlike_stated_routers(question: Question, leg: Leg) -> Iterator[Evidence]:
             yield from _to_nobody(question, leg, port, hop)
 
 
-def former_gateway(question: Question, leg: Leg) -> Iterator[Evidence]:
+def former_gateway(question: Question, leg: Leg) -> Iterator[Fault]:
     """The cause if a VM's gateway is taken to be a physical router, although its switch has a link to a router port
     that is gone or has no address.
     """
@@ -77,7 +77,7 @@ def former_gateway(question: Question, leg: Leg) -> Iterator[Evidence]:
             yield replace(cause, fate=Fate.PERHAPS_LOST)
 
 
-def on_other_vlan(question: Question, port: LogicalPort, hop: str) -> Iterator[Evidence]:
+def on_other_vlan(question: Question, port: LogicalPort, hop: str) -> Iterator[Fault]:
     network = question.network
     name, vlan = network.segment(port)
     for router in network.outside.router:
@@ -90,10 +90,10 @@ def on_other_vlan(question: Question, port: LogicalPort, hop: str) -> Iterator[E
                 )
                 words = ("set", f"tag_request={own.vlan}") if own.vlan else ("clear", "tag_request", "tag")
                 remedy = nbctl(words[0], "Logical_Switch_Port", port.name, *words[1:], joins=True)
-                yield Evidence(fact, Row("Logical_Switch_Port", port.name, "tag_request"), (remedy,))
+                yield Fault(fact, Row("Logical_Switch_Port", port.name, "tag_request"), (remedy,))
 
 
-def _private_on_internet(question: Question, leg: Leg, port: LogicalPort) -> Iterator[Evidence]:
+def _private_on_internet(question: Question, leg: Leg, port: LogicalPort) -> Iterator[Fault]:
     """The cause if only the default route of the physical routers leads to the private destination of a request."""
     network = question.network
     address = leg.seen_destination
@@ -106,10 +106,10 @@ def _private_on_internet(question: Question, leg: Leg, port: LogicalPort) -> Ite
                 f"no port, VIP or NAT rule has {address}, and the physical router {router.name} sends it "
                 "to the internet"
             )
-            yield replace(nowhere_translated(question, leg) or Evidence(fact), fate=Fate.PERHAPS_LOST, missing=missing)
+            yield replace(nowhere_translated(question, leg) or Fault(fact), fate=Fate.PERHAPS_LOST, missing=missing)
 
 
-def _to_nobody(question: Question, leg: Leg, port: LogicalPort, hop: str) -> Iterator[Evidence]:
+def _to_nobody(question: Question, leg: Leg, port: LogicalPort, hop: str) -> Iterator[Fault]:
     """The cause if the next hop of a route is no stated router or machine, and has not answered ARP either."""
     network = question.network
     address = address_of(hop)
@@ -130,13 +130,13 @@ def _to_nobody(question: Question, leg: Leg, port: LogicalPort, hop: str) -> Ite
                 f"{hop}, the next hop of {called(step.datapath)}'s route {route.ip_prefix}, is not an address of a "
                 "physical router"
             )
-            remedy: tuple[str, ...] = ()
+            remedy: tuple[Fix, ...] = ()
             if near:
                 new_hop = near[0] if len(near) == 1 else Blank("NEXTHOP", near)
                 remedy = (nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(new_hop)),)
             if known:
                 fact += f"; they have {some_of(known)}"
-            yield Evidence(
+            yield Fault(
                 fact, route_row(step.datapath, route), remedy, Fate.PERHAPS_LOST, missing=missing_place(network, hop)
             )
             return

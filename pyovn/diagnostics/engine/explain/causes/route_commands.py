@@ -39,7 +39,7 @@ def nat_rules(question: Question, router: Datapath) -> list[nb.NAT]:
     return question.northbound.among(nb.NAT, "_uuid", row.nat if row else [])
 
 
-def route_removal(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> str:
+def route_removal(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Fix:
     """The command that removes a route without removing other routes for the same prefix."""
     need = RemoveRoute(router.name, route)
     if sum(each.ip_prefix == route.ip_prefix for each in static_routes(question, router)) > 1:
@@ -47,7 +47,7 @@ def route_removal(question: Question, router: Datapath, route: nb.LogicalRouterS
     return nbctl(*route_options(route.route_table), "lr-route-del", question.record(router), route.ip_prefix, need=need)
 
 
-def route_change(question: Question, leg: Leg, last: TraceStep, route: nb.LogicalRouterStaticRoute) -> str:
+def route_change(question: Question, leg: Leg, last: TraceStep, route: nb.LogicalRouterStaticRoute) -> Fix:
     """The command that changes a route's next hop, or removes the route if another one applies."""
     router = last.datapath
     destination = destination_of(last)
@@ -62,7 +62,7 @@ def route_change(question: Question, leg: Leg, last: TraceStep, route: nb.Logica
     return nbctl("--may-exist", *options, *words, *port, joins=is_other_tenant(question, router, hop))
 
 
-def policy_exception(question: Question, leg: Leg, table: TraceStep, policy: nb.LogicalRouterPolicy) -> str:
+def policy_exception(question: Question, leg: Leg, table: TraceStep, policy: nb.LogicalRouterPolicy) -> Fix:
     """The command that adds a routing policy for just this traffic, with a higher priority than `policy`."""
     options = *make_room("Logical_Router_Policy", policy), *(f"--chain={chain}" for chain in present(policy.chain))
     is_reply = leg is question.back

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ipaddress import ip_address
 
-from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fault import Fault, Row
 from pyovn.catalogue.fix import Blank, Guess, atom, nbctl
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.new_links import lost_address, unused_name
@@ -34,23 +34,21 @@ from pyovn.schemas.nb_settings import SwitchPortOptions
 PORT = "Logical_Router_Port"
 
 
-def disabled_router(question: Question, port: nb.LogicalRouterPort) -> Evidence | None:
+def disabled_router(question: Question, port: nb.LogicalRouterPort) -> Fault | None:
     """The cause if a router port or its router is disabled."""
     router = router_of(question, port)
     if router is not None and router.enabled is False:
         remedy = nbctl("set", "Logical_Router", router.name, "enabled=true", need=EnableRouter(router.name))
-        return Evidence(
+        return Fault(
             f"router {router.name} is disabled", Row("Logical_Router", router.name, "enabled", router.uuid), (remedy,)
         )
     if port.enabled is False:
         remedy = nbctl("lrp-set-enabled", port.name, "enabled")
-        return Evidence(
-            f"the router port {port.name} is disabled", Row(PORT, port.name, "enabled", port.uuid), (remedy,)
-        )
+        return Fault(f"the router port {port.name} is disabled", Row(PORT, port.name, "enabled", port.uuid), (remedy,))
     return None
 
 
-def missing_router(question: Question, switch: Datapath, address: str, *, is_next_hop: bool) -> Evidence | None:
+def missing_router(question: Question, switch: Datapath, address: str, *, is_next_hop: bool) -> Fault | None:
     """The cause if no port of a switch has an address, because the router port that should have it is broken."""
     fact = f"no port on {place(switch)} has the address {address}"
     subnet = subnet_on(question, switch, address)
@@ -80,7 +78,7 @@ def _is_in(port: nb.LogicalRouterPort, subnet: Subnet) -> bool:
     return any(is_within(text.partition("/")[0], str(subnet)) for text in port.networks)
 
 
-def unlinked(question: Question, port: nb.LogicalRouterPort, switch: Datapath | None = None) -> Evidence:
+def unlinked(question: Question, port: nb.LogicalRouterPort, switch: Datapath | None = None) -> Fault:
     """The cause for a router port that no switch port of type router names.
 
     `switch` is the one on which it is missed.
@@ -92,11 +90,11 @@ def unlinked(question: Question, port: nb.LogicalRouterPort, switch: Datapath | 
     link = unused_name(question, nb.LogicalSwitchPort, f"to-{port.name}")
     if switch is None:
         remedy = nbctl("lsp-add-router-port", Blank("SWITCH"), link, port.name, joins=True)
-        return Evidence(
+        return Fault(
             f"no switch has a port for the router port {port.name}",
             Row(PORT, port.name, "name", port.uuid),
             (remedy,),
-            is_fault=True,
+            is_row_wrong=True,
         )
     for side in sides_of(question, switch.uuid):
         if peer_of(question, side) is None:
@@ -106,22 +104,22 @@ def unlinked(question: Question, port: nb.LogicalRouterPort, switch: Datapath | 
     )
     remedy = nbctl("lsp-add-router-port", record, link, port.name, joins=True)
     decided = Row("Logical_Switch", called(switch), "ports", switch.northbound)
-    return Evidence(
-        f"switch {called(switch)} has no port for the router port {port.name}", decided, (remedy,), is_fault=True
+    return Fault(
+        f"switch {called(switch)} has no port for the router port {port.name}", decided, (remedy,), is_row_wrong=True
     )
 
 
-def dangling(question: Question, side: nb.LogicalSwitchPort) -> Evidence:
+def dangling(question: Question, side: nb.LogicalSwitchPort) -> Fault:
     """The cause for a port of type `router` whose `router-port` is missing or does not exist."""
     fault = known_fault(question, side, "options", "name")
-    return fault or Evidence(
+    return fault or Fault(
         f"{side.name} leads to no router", Row("Logical_Switch_Port", side.name, "options", side.uuid)
     )
 
 
 def without_subnet(
     question: Question, port: nb.LogicalRouterPort, switch: Datapath, subnet: Subnet, *, own: str = ""
-) -> Evidence:
+) -> Fault:
     """The cause for a router port that lacks a subnet of its switch.
 
     `own` is the address that it should have, if that is known.
@@ -135,4 +133,4 @@ def without_subnet(
     length = Guess(str(subnet.prefixlen), "LENGTH", "the router port no longer shows its prefix length")
     remedy = nbctl(*words, "add", PORT, port.name, "networks", atom(own + "/" + length))
     fact = f"the router port {port.name} has {', '.join(port.networks) or 'no address'}, and not the subnet {subnet}"
-    return Evidence(fact, Row(PORT, port.name, "networks", port.uuid), (remedy,), is_fault=True)
+    return Fault(fact, Row(PORT, port.name, "networks", port.uuid), (remedy,), is_row_wrong=True)

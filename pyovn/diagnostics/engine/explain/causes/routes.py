@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_network
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
+from pyovn.catalogue.fault import Fate, Fault, Row, lost_if
 from pyovn.catalogue.fix import Blank, Guess
 from pyovn.catalogue.links import route_options
 from pyovn.core.listing import some_of
@@ -48,17 +48,17 @@ from pyovn.schemas.sb_settings import PortOptions
 POLICY = "Logical_Router_Policy"
 
 
-def unrouted(question: Question, leg: Leg, last: TraceStep) -> Evidence:
+def unrouted(question: Question, leg: Leg, last: TraceStep) -> Fault:
     """The cause for a drop in the routing stage."""
     router = last.datapath
     destination = destination_of(last)
     if (route := question.of_router(last, nb.LogicalRouterStaticRoute, "static_routes")) and route.nexthop == "discard":
         fact = f"the route {route.ip_prefix} of {called(router)} discards packets to {destination}"
-        return Evidence(fact, route_row(router, route), (commands.route_removal(question, router, route),))
+        return Fault(fact, route_row(router, route), (commands.route_removal(question, router, route),))
     return _missing(question, leg, last, f"{called(router)} has no route to {destination}")
 
 
-def unused_routes(question: Question, leg: Leg, step: TraceStep) -> Evidence | None:
+def unused_routes(question: Question, leg: Leg, step: TraceStep) -> Fault | None:
     """The cause if a router has a route for a packet, but does not use it."""
     for route in (*commands.routes_for(question, step), *commands.source_routes_for(question, step)):
         if cause := unused_route(question, step.datapath, route):
@@ -69,7 +69,7 @@ def unused_routes(question: Question, leg: Leg, step: TraceStep) -> Evidence | N
     return None
 
 
-def unused_routes_on_path(question: Question) -> Iterator[Evidence]:
+def unused_routes_on_path(question: Question) -> Iterator[Fault]:
     """The routes that the routers of a request and its reply would prefer, but do not use."""
     for leg in question.legs:
         steps = (step for step in leg.tables if step.stage == Stage.LR_IN_IP_ROUTING)
@@ -98,7 +98,7 @@ def _denied(question: Question, router: Datapath, destination: str) -> str:
     return ""
 
 
-def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Evidence:
+def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Fault:
     """Explain why a router has no usable route for a packet."""
     router = last.datapath
     destination = destination_of(last)
@@ -118,15 +118,15 @@ def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Eviden
     cause = cut_off(question, leg) or _in_other_table(question, last, fact)
     if cause is None and not commands.has_way_out(question, leg, router):
         fact += ", and no port to a physical network or to another router"
-        return Evidence(
+        return Fault(
             fact,
             Row("Logical_Router", called(router), "ports", router.northbound),
             (commands.new_uplink(question, router),),
         )
-    return cause or Evidence(fact, decided, (remedy,))
+    return cause or Fault(fact, decided, (remedy,))
 
 
-def _in_other_table(question: Question, last: TraceStep, fact: str) -> Evidence | None:
+def _in_other_table(question: Question, last: TraceStep, fact: str) -> Fault | None:
     """The cause if a router has a route for a packet, but in a table that none of its ports uses."""
     router = last.datapath
     destination = destination_of(last)
@@ -147,19 +147,19 @@ def _in_other_table(question: Question, last: TraceStep, fact: str) -> Evidence 
                 guess="it is a guess that the route, and not a port, has the wrong table",
             )
             fact += f"; its route {route.ip_prefix} is in the table {route.route_table}, which no port uses"
-            return Evidence(fact, route_row(router, route, "route_table"), (remedy,))
+            return Fault(fact, route_row(router, route, "route_table"), (remedy,))
     return None
 
 
-def by_policy(question: Question, leg: Leg, last: TraceStep) -> Evidence:
+def by_policy(question: Question, leg: Leg, last: TraceStep) -> Fault:
     """The cause for a drop by a routing policy."""
     name = called(last.datapath)
     row = question.of_router(last, nb.LogicalRouterPolicy, "policies")
     if row is None:
-        return Evidence(f"a routing policy of {name} drops packets to {destination_of(last)}")
+        return Fault(f"a routing policy of {name} drops packets to {destination_of(last)}")
     decided = Row(POLICY, f"{name} {row.priority}", "match", row.uuid)
     remedy = commands.policy_exception(question, leg, last, row)
-    return Evidence(
+    return Fault(
         f"the routing policy {row.priority} of {name} drops it: {row.match}{_marker(leg, row)}", decided, (remedy,)
     )
 
@@ -173,7 +173,7 @@ def _marker(leg: Leg, policy: nb.LogicalRouterPolicy) -> str:
     return ""
 
 
-def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
+def unresolved(question: Question, leg: Leg, last: TraceStep) -> Fault:
     """The cause for a next hop whose MAC address the router cannot resolve."""
     address = destination_of(last)
     network = question.network
@@ -209,7 +209,7 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     )
 
 
-def _by_own_subnet(question: Question, steps: list[TraceStep], port: LogicalPort | None, cause: Evidence) -> Evidence:
+def _by_own_subnet(question: Question, steps: list[TraceStep], port: LogicalPort | None, cause: Fault) -> Fault:
     """`cause` with the subnet of a router port that has led a packet to a dead end, if that subnet wins over a static
     route.
 
@@ -229,14 +229,14 @@ def _by_own_subnet(question: Question, steps: list[TraceStep], port: LogicalPort
     return replace(cause, sentence=sentence, row=Row("Logical_Router_Port", port.name, "networks"))
 
 
-def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
+def strayed(question: Question, leg: Leg, port: LogicalPort) -> Fault:
     """The cause for a packet that has left the network by a port other than its receiver's."""
     receiver = question.receiver(leg)
     routed = [table for table in leg.tables if table.stage == Stage.LR_IN_IP_ROUTING]
     if found := next(port_faults(question, receiver), None):
         return found
     if GAP in port.options:
-        return next(port_faults(question, port), None) or Evidence(port.options[GAP], fate=Fate.PERHAPS_LOST)
+        return next(port_faults(question, port), None) or Fault(port.options[GAP], fate=Fate.PERHAPS_LOST)
     where = (
         f"the physical network {segment_name(question.network.segment(port))}"
         if port.kind == "localnet"
@@ -251,13 +251,13 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
         address = leg.seen_destination
         if back.possible:
             fact += f", and the databases do not show whether a router there has a route to {address}"
-            return Evidence(fact, fate=Fate.PERHAPS_LOST, missing=missing)
+            return Fault(fact, fate=Fate.PERHAPS_LOST, missing=missing)
         hint = (
             "" if question.is_from_internet else f"; `pyovn why internet {address} {question.traffic}` shows the way in"
         )
-        return Evidence(f"{fact}, and would not arrive even if a router there had a route to {address}{hint}")
+        return Fault(f"{fact}, and would not arrive even if a router there had a route to {address}{hint}")
     if missing and leg.seen_destination not in ips_of(port) and may_use(port, address_of(leg.seen_destination)):
-        return Evidence(
+        return Fault(
             f"{what} goes to {where}, whose VM may have {leg.seen_destination}", fate=Fate.PERHAPS_LOST, missing=missing
         )
     if not routed and leg.next_hop != leg.destination and leg.seen_destination not in ips_of(port):
@@ -271,13 +271,13 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
     if port.kind in PHYSICAL and (cause := unlisted_machine(question, leg, port)):
         return cause
     if not routed or leg.seen_destination in ips_of(port):
-        return Evidence(f"it arrives at {where} instead", decided)
+        return Fault(f"it arrives at {where} instead", decided)
     chosen = chosen_hop(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])
     for step in routed:
         if (cause := unused_routes(question, leg, step)) and port.kind in PHYSICAL:
             return cause
     if chosen is None:
-        return cut_off(question, leg) or Evidence(f"it arrives at {where} instead", decided)
+        return cut_off(question, leg) or Fault(f"it arrives at {where} instead", decided)
     if port.kind not in PHYSICAL:
         fact = f"{what} goes to {where}, which would have to forward it: to {chosen.sentence}"
         return replace(chosen, sentence=fact, fate=lost_if(not missing), missing=missing)
@@ -302,7 +302,7 @@ def _is_refused_outside(question: Question, leg: Leg) -> bool:
     return leg.seen_destination == there.source and leg.seen_source != there.destination
 
 
-def _lost_gateway(question: Question, leg: Leg, port: LogicalPort) -> Evidence | None:
+def _lost_gateway(question: Question, leg: Leg, port: LogicalPort) -> Fault | None:
     """The cause if a VM sends to a router whose logical port is broken, so that a machine outside or another VM is
     assumed instead.
     """
@@ -312,17 +312,15 @@ def _lost_gateway(question: Question, leg: Leg, port: LogicalPort) -> Evidence |
     return missing_router(question, network.datapath(port.datapath), leg.next_hop, is_next_hop=True)
 
 
-def _to_next_hop(leg: Leg, port: LogicalPort, fact: str, missing: str) -> Evidence:
+def _to_next_hop(leg: Leg, port: LogicalPort, fact: str, missing: str) -> Fault:
     """The cause for a packet that a VM sends to a router outside, or to another VM."""
     fact = f"{fact}, because {leg.source} uses the router {leg.next_hop}"
     if port.kind in PHYSICAL:
-        return Evidence(
-            f"{fact}, which {'is assumed to have' if missing else 'has'} no route to {leg.seen_destination}"
-        )
-    return Evidence(f"{fact}, and that VM would have to forward it", fate=lost_if(not missing), missing=missing)
+        return Fault(f"{fact}, which {'is assumed to have' if missing else 'has'} no route to {leg.seen_destination}")
+    return Fault(f"{fact}, and that VM would have to forward it", fate=lost_if(not missing), missing=missing)
 
 
-def nowhere_translated(question: Question, leg: Leg) -> Evidence | None:
+def nowhere_translated(question: Question, leg: Leg) -> Fault | None:
     """The cause if a load balancer or a NAT rule has translated a request to an address that no port has."""
     address = leg.seen_destination
     if leg is not question.there or address == leg.destination or owners(question.network, address):
@@ -341,11 +339,11 @@ def nowhere_translated(question: Question, leg: Leg) -> Evidence | None:
                 "logical_ip=" + atom(Guess(own[0], "IP", "the rule's logical_port has it") if own else Blank("IP")),
             )
             decided = Row("NAT", f"{row.type} {row.external_ip}", "logical_ip", row.uuid)
-            return Evidence(f"{row.external_ip} is translated to {address}, which no port has", decided, (remedy,))
+            return Fault(f"{row.external_ip} is translated to {address}, which no port has", decided, (remedy,))
     return None
 
 
-def chosen_hop(question: Question, leg: Leg, tables: list[TraceStep]) -> Evidence | None:
+def chosen_hop(question: Question, leg: Leg, tables: list[TraceStep]) -> Fault | None:
     """The cause that names the route or policy that chose the next hop. Its sentence is only a noun phrase, which the
     caller must complete.
     """
@@ -360,16 +358,16 @@ def chosen_hop(question: Question, leg: Leg, tables: list[TraceStep]) -> Evidenc
         if policy is not None and policy.action == "reroute":
             fact = f"{', '.join(policy.nexthops)}, to which policy {policy.priority} of {name} reroutes it"
             decided = Row(POLICY, f"{name} {policy.priority}", "nexthops", policy.uuid)
-            return Evidence(fact, decided, (commands.policy_exception(question, leg, table, policy),))
+            return Fault(fact, decided, (commands.policy_exception(question, leg, table, policy),))
         if table.stage in ROUTING and (
             route := question.of_router(table, nb.LogicalRouterStaticRoute, "static_routes")
         ):
             fact = f"{route.nexthop}, the next hop of {name}'s route {route.ip_prefix}"
-            return Evidence(fact, route_row(router, route), (commands.route_change(question, leg, table, route),))
+            return Fault(fact, route_row(router, route), (commands.route_change(question, leg, table, route),))
     return None
 
 
-def looping(question: Question, leg: Leg) -> Evidence:
+def looping(question: Question, leg: Leg) -> Fault:
     """The cause for a routing loop."""
     circle = {
         table.datapath: table for table in leg.tables[len(leg.tables) // 2 :] if table.stage == Stage.LR_IN_IP_ROUTING
@@ -381,7 +379,7 @@ def looping(question: Question, leg: Leg) -> Evidence:
         if (row := question.of_router(circle[each], nb.LogicalRouterStaticRoute, "static_routes"))
     ]
     if not routes:
-        return Evidence(fact)
+        return Fault(fact)
     for step in circle.values():
         if cause := unused_routes(question, leg, step):
             return replace(cause, sentence=f"{fact}: {cause.sentence}")
@@ -390,4 +388,4 @@ def looping(question: Question, leg: Leg) -> Evidence:
     row, router = max(routes, key=lambda each: circle[each[1]].priority)
     decided = route_row(router, row)
     remedy = commands.route_removal(question, router, row)
-    return Evidence(f"{fact}: {called(router)} has the route {row.ip_prefix} via {row.nexthop}", decided, (remedy,))
+    return Fault(f"{fact}: {called(router)} has the route {row.ip_prefix} via {row.nexthop}", decided, (remedy,))

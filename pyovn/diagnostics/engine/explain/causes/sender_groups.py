@@ -5,7 +5,7 @@ host.
 from __future__ import annotations
 
 from pyovn.catalogue.acls import only_local_senders, sender_groups
-from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import Need
 from pyovn.diagnostics.engine.explain.packet_trace import TraceStep
 from pyovn.diagnostics.engine.explain.question import Question
@@ -19,7 +19,7 @@ from pyovn.logical.uses import match_uses
 from pyovn.schemas import nb, sb
 
 
-def unseen_sender(question: Question, table: TraceStep, dropping: nb.ACL | None, need: Need | None) -> Evidence | None:
+def unseen_sender(question: Question, table: TraceStep, dropping: nb.ACL | None, need: Need | None) -> Fault | None:
     """The cause if such an ACL outranks the `dropping` one. None stands for `default_acl_drop`."""
     network = question.network
     northbound = question.northbound

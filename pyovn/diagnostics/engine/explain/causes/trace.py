@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.entries import with_further_ip
-from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.catalogue.fix import Blank
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
@@ -46,7 +46,7 @@ from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
 
-def losses(question: Question) -> Iterator[Evidence]:
+def losses(question: Question) -> Iterator[Fault]:
     """The causes on the path of the request, at the receiver, and on the path of the reply."""
     yield from disabled_owner(question)
     yield from cut_off_router(question)
@@ -79,7 +79,7 @@ def losses(question: Question) -> Iterator[Evidence]:
         yield _drop_cause(question, question.later)
 
 
-def _of_lost_request(question: Question, there: Leg) -> Iterator[Evidence]:
+def _of_lost_request(question: Question, there: Leg) -> Iterator[Fault]:
     # Check the receiver's port first, because a fault there would explain why its logical switch cannot deliver.
     is_undelivered = there.tables and there.tables[-1].stage in (Stage.LS_IN_L2_LKUP, Stage.LS_IN_L2_UNKNOWN)
     is_unanswered = not there.resolved and there.next_hop == there.destination
@@ -92,7 +92,7 @@ def _of_lost_request(question: Question, there: Leg) -> Iterator[Evidence]:
     yield blaming_nat(question, there, cause) if there.is_answered_by_router else cause
 
 
-def _beyond_request(question: Question, there: Leg) -> Iterator[Evidence]:
+def _beyond_request(question: Question, there: Leg) -> Iterator[Fault]:
     """The causes for a request that the logical flows deliver, but that cannot be answered."""
     yield from answered_without_gateway(question, there)
     yield from private_source(question, there)
@@ -101,7 +101,7 @@ def _beyond_request(question: Question, there: Leg) -> Iterator[Evidence]:
     yield from _outside(question, there)
 
 
-def _of_reply(question: Question, back: Leg) -> Iterator[Evidence]:
+def _of_reply(question: Question, back: Leg) -> Iterator[Fault]:
     """The causes for a reply that is lost, or that comes from the wrong address."""
     yield from host_faults(question, back)
 
@@ -110,7 +110,7 @@ def _of_reply(question: Question, back: Leg) -> Iterator[Evidence]:
     is_at_requester = back.resolved and question.network.port_at(back.tables[-1].packet[OUTPORT]) is question.entry
     is_refused = is_at_requester and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)
     is_translated = is_mistranslated(question)
-    causes: list[Evidence] = []
+    causes: list[Fault] = []
     if back.arrived or is_translated or is_refused:
         causes += wrong_reply_source(question, back)
 
@@ -135,14 +135,14 @@ def _has_strayed(question: Question, back: Leg) -> bool:
     return not any(question.network.localnet_at(port) for port in request_ports)
 
 
-def _outside(question: Question, leg: Leg) -> Iterator[Evidence]:
+def _outside(question: Question, leg: Leg) -> Iterator[Fault]:
     """The causes for a packet that leaves for a physical network as it should, but is lost there."""
     yield from former_gateway(question, leg)
     yield from unlike_stated_routers(question, leg)
     yield from contradicted_bindings(question, leg)
 
 
-def _drop_cause(question: Question, leg: Leg) -> Evidence:
+def _drop_cause(question: Question, leg: Leg) -> Fault:
     """The cause of a drop. It is not certain on a doubtful host, because that host may still have older flows."""
     cause = dropped(question, leg)
     is_dropped_on_host = question.on_hosts and leg.tables and not leg.departed
@@ -151,21 +151,21 @@ def _drop_cause(question: Question, leg: Leg) -> Evidence:
     return cause
 
 
-def no_common_path(question: Question) -> Iterator[Evidence]:
+def no_common_path(question: Question) -> Iterator[Fault]:
     """The causes for which no packet can be sent at all."""
     start = question.start
     goal = question.goal
     if question.entry is None:
         yield from _no_physical_network(question)
     elif not start.addresses:
-        yield Evidence(f"{start.name} has no IP address")
+        yield Fault(f"{start.name} has no IP address")
     elif not goal.addresses:
-        yield Evidence(f"{goal.name} has no IP address")
+        yield Fault(f"{goal.name} has no IP address")
     elif not question.families:
         yield _no_common_family(start, goal)
 
 
-def _no_physical_network(question: Question) -> Iterator[Evidence]:
+def _no_physical_network(question: Question) -> Iterator[Fault]:
     """The causes if no physical network leads from a sender outside to the receiver."""
     network = question.network
     goal = question.goal
@@ -186,23 +186,23 @@ def _no_physical_network(question: Question) -> Iterator[Evidence]:
     fact = f"no physical network leads to {goal.name}{reason}"
     if question.start != INTERNET:
         fact = f"{question.start.name} is not a VM of this network, and {fact}"
-    yield Evidence(fact)
+    yield Fault(fact)
 
 
-def _no_common_family(start: End, goal: End) -> Evidence:
+def _no_common_family(start: End, goal: End) -> Fault:
     """The cause if one endpoint has only IPv4, and the other only IPv6."""
     start_family = "IPv6" if ":" in start.addresses[0] else "IPv4"
     goal_family = "IPv6" if ":" in goal.addresses[0] else "IPv4"
     fact = f"{start.name} has only an {start_family} address, and {goal.name} only an {goal_family} one"
     port = goal.port or start.port
     if port is None:
-        return Evidence(fact)
+        return Fault(fact)
 
     culprit = Row("Logical_Switch_Port", port.name, "addresses")
     if not port.addresses:
-        return Evidence(fact, culprit)
+        return Fault(fact, culprit)
     missing_family = start_family if goal.port else goal_family
     mac = next(map(format_mac, macs_in(port.addresses)), "")
     entries = with_further_ip(port.configured_addresses, Blank(missing_family.upper()), mac)
     remedy = nbctl("lsp-set-addresses", port.name, *entries)
-    return Evidence(fact, culprit, (remedy,))
+    return Fault(fact, culprit, (remedy,))

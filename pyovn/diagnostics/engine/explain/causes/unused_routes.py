@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fault import Fault, Row
 from pyovn.catalogue.fix import Blank
 from pyovn.catalogue.links import foreign_output_port
 from pyovn.catalogue.uplinks import bfd_without_host
@@ -37,7 +37,7 @@ def route_row(router: Datapath, row: nb.LogicalRouterStaticRoute, column: str = 
     return Row(ROUTE, f"{called(router)} {row.ip_prefix}", column, row.uuid)
 
 
-def unused_route(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
+def unused_route(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Fault | None:
     """The cause if a route is not used. If the next hop itself seems wrong, it has no remedy."""
     cause = without_way(question, router, route) or _without_session(question, router, route)
     fact = f"{called(router)} does not use its route {route.ip_prefix} via {route.nexthop}"
@@ -54,12 +54,12 @@ def _leads_to(port: LogicalPort, address: str) -> bool:
     return is_link_local or any(own.covers(wanted) for own in addresses_in(port.addresses) if wanted)
 
 
-def without_way(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
+def without_way(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Fault | None:
     ports = _ports(question, router)
     name = route.output_port
     hop = route.nexthop
     if parse_address(hop) is None or "/" in hop:
-        return None if hop in ("", "discard") else Evidence("that is not an IP address", route_row(router, route))
+        return None if hop in ("", "discard") else Fault("that is not an IP address", route_row(router, route))
     if name and name not in [port.name for port in ports]:
         row = question.northbound.named(nb.LogicalRouterPort, name)
         cause = router_ports.disabled_router(question, row) if row else _deleted_port(question, router, route)
@@ -79,7 +79,7 @@ def without_way(question: Question, router: Datapath, route: nb.LogicalRouterSta
         if row and beyond and (name or _has_next_hop(question, router, beyond, hop)):
             return router_ports.without_subnet(question, row, beyond, subnet_on(question, beyond, hop))
     fact = "no port of the router is on the network of the next hop"
-    return _deleted_port(question, router, route) or Evidence(fact, route_row(router, route))
+    return _deleted_port(question, router, route) or Fault(fact, route_row(router, route))
 
 
 def _has_next_hop(question: Question, router: Datapath, beyond: Datapath, hop: str) -> bool:
@@ -96,7 +96,7 @@ def _has_next_hop(question: Question, router: Datapath, beyond: Datapath, hop: s
     return is_uplink and any(is_within(source, str(subnet_of(hop))) for source in sources)
 
 
-def _deleted_port(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
+def _deleted_port(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Fault | None:
     """The cause if a switch still has its link to the router port by which a route has left."""
     for side, switch in dangling_sides(question):
         if not wanted_by(side) or route.output_port not in (None, wanted_by(side)):
@@ -110,13 +110,11 @@ def _session_row(session: nb.BFD, column: str) -> Row:
     return Row("BFD", f"{session.logical_port} {session.dst_ip}", column, session.uuid)
 
 
-def _corrected(session: nb.BFD, column: str, value: str, fact: str) -> Evidence:
-    return Evidence(
-        fact, _session_row(session, column), (nbctl("set", "BFD", session.uuid, f"{column}=" + atom(value)),)
-    )
+def _corrected(session: nb.BFD, column: str, value: str, fact: str) -> Fault:
+    return Fault(fact, _session_row(session, column), (nbctl("set", "BFD", session.uuid, f"{column}=" + atom(value)),))
 
 
-def _without_session(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
+def _without_session(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Fault | None:
     sessions = question.northbound.where(nb.BFD, "_uuid", route.bfd, columns=_SESSION) if route.bfd else []
     session = next(iter(sessions), None)
     if session is None or session.dst_ip != route.nexthop:
@@ -142,15 +140,15 @@ def _without_session(question: Question, router: Datapath, route: nb.LogicalRout
         return _without_host(question, port, session.dst_ip)
     fact = f"BFD says that the next hop is {session.status or 'unknown'}"
     cause = next(_silent_peer(question, port, session.dst_ip), None) if port else None
-    return replace(cause, sentence=f"{fact}, and {cause.sentence}") if cause else Evidence(fact, decided, (remedy,))
+    return replace(cause, sentence=f"{fact}, and {cause.sentence}") if cause else Fault(fact, decided, (remedy,))
 
 
-def _without_host(question: Question, port: LogicalPort, address: str) -> Evidence:
+def _without_host(question: Question, port: LogicalPort, address: str) -> Fault:
     side = question.network.peer(port)
     return bfd_without_host(port.name, address, gateway_host(question, side.datapath) if side else Blank("HOST"))
 
 
-def _silent_peer(question: Question, port: LogicalPort, address: str) -> Iterator[Evidence]:
+def _silent_peer(question: Question, port: LogicalPort, address: str) -> Iterator[Fault]:
     """The reasons for which a router port hears no BFD packets from an address, as far as the databases show them."""
     network = question.network
     side = question.network.peer(port)
@@ -167,7 +165,7 @@ def _silent_peer(question: Question, port: LogicalPort, address: str) -> Iterato
         yield from _session_back(question, peer, port)
 
 
-def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> Iterator[Evidence]:
+def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> Iterator[Fault]:
     """The reasons for which the logical router at the far end of a BFD session does not run its half."""
     northbound = question.northbound
     own = ips_of(port)
@@ -190,7 +188,7 @@ def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> I
                     f"{called(router)} runs no session back, because its route {route.ip_prefix} has the next hop "
                     f"{route.nexthop}"
                 )
-                yield Evidence(
+                yield Fault(
                     fact,
                     route_row(router, route),
                     (nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(session.dst_ip)),),
@@ -208,4 +206,4 @@ def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> I
             else ""
         )
         remedy = nbctl(*words, routes[0].ip_prefix if routes else subnet or Blank("SUBNET"), own[0], peer.name)
-        yield Evidence(fact, Row("Logical_Router", called(router), "static_routes", router.northbound), (remedy,))
+        yield Fault(fact, Row("Logical_Router", called(router), "static_routes", router.northbound), (remedy,))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, Fate
+from pyovn.catalogue.fault import Fate, Fault
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.attachments import lacks_localnet, without_localnet
 from pyovn.diagnostics.engine.explain.causes.machines import port_faults
@@ -37,7 +37,7 @@ from pyovn.diagnostics.model.outside.routers import stated_routers
 from pyovn.schemas import nb, sb
 
 
-def _link_faults(question: Question, port: nb.LogicalRouterPort) -> Iterator[Evidence]:
+def _link_faults(question: Question, port: nb.LogicalRouterPort) -> Iterator[Fault]:
     network = question.network
     binding = question.network.port(port.name)
     side = network.peer(binding) if binding else None
@@ -54,7 +54,7 @@ def _link_faults(question: Question, port: nb.LogicalRouterPort) -> Iterator[Evi
                 yield from on_other_vlan(question, localnets[0], hop)
 
 
-def disabled_owner(question: Question) -> Iterator[Evidence]:
+def disabled_owner(question: Question) -> Iterator[Fault]:
     """The cause if a request for a NAT address is lost, and the router that has the rule is disabled, or its port for
     that address is.
     """
@@ -76,7 +76,7 @@ def disabled_owner(question: Question) -> Iterator[Evidence]:
         )
 
 
-def cut_off_router(question: Question) -> Iterator[Evidence]:
+def cut_off_router(question: Question) -> Iterator[Fault]:
     """The causes if a request for a router's address, NAT address or VIP does not get to that router, which has lost
     its port.
     """
@@ -106,7 +106,7 @@ def cut_off_router(question: Question) -> Iterator[Evidence]:
                 yield replace(cause, sentence=f"{address} belongs to router {called(router)}, but {cause.sentence}")
 
 
-def uplink_faults(question: Question) -> Iterator[Evidence]:
+def uplink_faults(question: Question) -> Iterator[Fault]:
     """The faults of the uplinks that the routers on a request's path have in the subnet of its destination."""
     there = question.there
     northbound = question.northbound
@@ -120,7 +120,7 @@ def uplink_faults(question: Question) -> Iterator[Evidence]:
                 yield from _link_faults(question, port)
 
 
-def _without_gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
+def _without_gateways(question: Question, leg: Leg) -> Iterator[Fault]:
     """The causes for the ports on a path at which a router has NAT rules for a physical network, but no gateway
     chassis.
     """
@@ -147,7 +147,7 @@ def _without_gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
             )
 
 
-def answered_without_gateway(question: Question, leg: Leg) -> Iterator[Evidence]:
+def answered_without_gateway(question: Question, leg: Leg) -> Iterator[Fault]:
     """The cause if a router gets a ping from a physical network on the port for its NAT rules, but no host is the
     gateway there. Any number of hosts may answer, and the physical switches may still send the ping to a former
     gateway.

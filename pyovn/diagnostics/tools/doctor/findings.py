@@ -1,0 +1,42 @@
+"""Builds the `Fault`s of a host, each with its evidence and one command."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import Fix, as_seen_on, command
+from pyovn.core.value import replace
+from pyovn.diagnostics.tools.doctor.system import THIS_HOST
+
+
+def host_fault(sentence: str, evidence: str, fix: Fix, port: str = "", peer: str = "") -> Fault:
+    return Fault(sentence, remedy=(fix,), evidence=evidence, port=port, peer=peer)
+
+
+def host_note(sentence: str, evidence: str, fix: Fix, port: str = "") -> Fault:
+    """A state that is normal on a healthy host, but looks the same as a fault."""
+    return Fault(sentence, remedy=(fix,), evidence=evidence, port=port, is_warning=True)
+
+
+def symptom(sentence: str, evidence: str, fix: Fix) -> Fault:
+    """The sign that a daemon has not done its work. Another fault may name the cause."""
+    return Fault(sentence, remedy=(fix,), evidence=evidence, is_symptom=True)
+
+
+def from_catalogue(fault: Fault, evidence: str, port: str = "") -> Fault:
+    """A fault of the catalogue, as this host sees it."""
+    return replace(fault, evidence=evidence, port=port).with_fix(as_seen_on(THIS_HOST, fault.remedy[0]))
+
+
+def from_probe(fault: Fault, *, port: str = "", peer: str = "") -> Fault:
+    """A fault that loses probes. If no command repairs it, the fix says how to go on."""
+    fix = (
+        fault.fix or fault.next_step or command("pyovn", "doctor", "--probe", advice=f"again, after you {fault.advice}")
+    )
+    return replace(fault, port=port, peer=peer).with_fix(fix)
+
+
+def are_only_symptoms(faults: Iterable[Fault]) -> bool:
+    """Whether there are faults, and none of them names a cause."""
+    return {fault.is_symptom for fault in faults} == {True}
