@@ -172,13 +172,13 @@ def _old_hosts_reason(old_hosts: list[str], northd: Release) -> PauseReason:
     hosts = _listed(old_hosts)
     pin = HostIds.ovn_match_northd_version
     if northd < OLDEST_NORTHD:
-        advice = f"then run `{_OVERRIDE}`, and upgrade these hosts afterwards"
+        advice = f"then run `{line_of(_OVERRIDE)}`, and upgrade these hosts afterwards"
         fix = setting_fix(hosts, pin, "true", advice=advice)
     else:
         fix = upgrade_fix(hosts)
         advice = (
             f"{fix.details.advice}; remove {pin} there, or the upgrade does not show; "
-            f"only if all these hosts are dead or pinned, run `{_OVERRIDE}` instead"
+            f"only if all these hosts are dead or pinned, run `{line_of(_OVERRIDE)}` instead"
         )
         fix = fix.but(advice=advice)
     return PauseReason(outdated_controllers(hosts), line_of(fix))
@@ -188,5 +188,5 @@ def _absent_hosts_reason(names: list[str]) -> PauseReason:
     hosts = _listed(names)
     problem = f"the old ovn-controller of chassis {hosts} has left, and gets {RETURN_S // 60} minutes to return"
     return PauseReason(
-        problem, line_of(upgrade_fix(hosts).but(advice=f"if no old host remains, `{_OVERRIDE}` ends the wait"))
+        problem, line_of(upgrade_fix(hosts).but(advice=f"if no old host remains, `{line_of(_OVERRIDE)}` ends the wait"))
     )

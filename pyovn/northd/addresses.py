@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from pyovn.core.caches import clearable_cache
 from pyovn.packet import address as numbers
+from pyovn.packet import ipv6 as ipv6_packet
 from pyovn.packet.address_list import parse_address_list
 
 _PLAIN_MAC = re.compile(r"(?:[0-9a-f]{2}:){5}[0-9a-f]{2}")
@@ -152,4 +153,4 @@ def eui64(prefix: str, mac: str) -> str:
 
 def solicited_node(address: str) -> str:
     """The solicited-node multicast address of an IPv6 address."""
-    return str(IPv6Address(IPv6Address("ff02::1:ff00:0").packed[:13] + IPv6Address(address).packed[13:]))
+    return str(IPv6Address(ipv6_packet.solicited_node(int(IPv6Address(address)))))

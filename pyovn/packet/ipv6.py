@@ -78,3 +78,8 @@ def build(packet: Ipv6) -> bytes:
         )
         + rest
     )
+
+
+def solicited_node(address: int) -> int:
+    """The multicast address to which neighbor solicitations for an address are sent."""
+    return 0xFF02 << 112 | 0x1FF << 24 | address & 0xFFFFFF

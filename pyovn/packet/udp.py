@@ -10,6 +10,7 @@ from pyovn.packet.malformed import Malformed
 
 _HEADER = Struct("!HHHH")
 PROTOCOL = 17
+VXLAN_PORT = 4789
 
 
 class Udp(NamedTuple):

@@ -14,13 +14,13 @@ from pyovn.controller.host.settings import integration_bridge, setting
 from pyovn.core.number import whole_number
 from pyovn.logical.hosts import listed
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
+from pyovn.packet.udp import VXLAN_PORT
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import vswitch
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions, PortIds
 
 MARK = (PortIds.ovn_evpn_tunnel, "true")
 """The key and value in a port's external_ids that mark these tunnels."""
-VXLAN_PORT = 4789
 
 
 def udp_port(text: str) -> int | None:

@@ -12,9 +12,10 @@ from uuid import NAMESPACE_URL, uuid5
 from pyovn.controller.binding.local_datapaths import datapath_key
 from pyovn.controller.evpn.neighbors import FLOOD, USES, Family, Neighbor
 from pyovn.controller.evpn.switches import config_of, switch_of
-from pyovn.controller.evpn.tunnels import TUNNELS, VXLAN_PORT
+from pyovn.controller.evpn.tunnels import TUNNELS
 from pyovn.controller.facts import Fact
 from pyovn.controller.lflow.numbers import Numbers, number_of, release_number
+from pyovn.packet.udp import VXLAN_PORT
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas.nb_settings import SwitchConfig
 

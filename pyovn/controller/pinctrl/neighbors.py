@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pyovn.controller.pinctrl.frame import ARP, ETHERNET, ICMPV6, IPV6, ethernet, icmpv6, parse_ip
 from pyovn.packet.address import link_local
+from pyovn.packet.ipv6 import solicited_node
 
 REQUEST = 1
 BROADCAST = 0xFFFFFFFFFFFF
@@ -11,8 +12,6 @@ SOLICIT = 135
 ADVERT = 136
 SOURCE_LINK_LAYER = 1
 TARGET_LINK_LAYER = 2
-SOLICITED_NODE = 0xFF02 << 112 | 0x1FF << 24
-"""The solicited-node multicast prefix, followed by the last 24 bits of the address (RFC 4291 2.7.1)."""
 ALL_NODES = 0xFF02 << 112 | 1
 
 FROM_ROUTER = 0x80
@@ -53,7 +52,7 @@ def solicitation(frame: bytes, target: int) -> bytes | None:
 
 
 def _solicitation(mac: bytes, source: int, target: int) -> bytes:
-    group = SOLICITED_NODE | target & 0xFFFFFF
+    group = solicited_node(target)
     return ethernet(_mac_of_multicast(group), mac, IPV6, icmpv6(source, group, _solicit(mac, target)))
 
 

@@ -11,8 +11,8 @@ from pyovn.diagnostics.engine.trace.tree import Kind
 from pyovn.logical.actions.nested import Nested
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ICMP, ICMPV6, SCTP, TCP, PacketFields
+from pyovn.packet.ipv6 import solicited_node
 
-SOLICITED_NODE = 0xFF0200000000000000000001FF000000
 RST_ACK = 0x14
 ASKING = ("arp", "nd_ns")
 """The actions that request a next hop's MAC address."""
@@ -46,7 +46,7 @@ def _nd_ns(packet: PacketFields) -> None:
     _icmp6_message(packet, 135)
     packet[slot.NW_TTL] = ttl
     packet[slot.ND_TARGET] = target
-    packet[slot.IPV6_DST] = SOLICITED_NODE | target & 0xFFFFFF
+    packet[slot.IPV6_DST] = solicited_node(target)
     packet[slot.ETH_DST] = 0x333300000000 | packet[slot.IPV6_DST] & 0xFFFFFFFF
     packet[slot.ARP_SHA] = packet[slot.ETH_SRC]
     packet[slot.ARP_THA] = 0

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from pyovn.packet import arp, ethernet, icmp4, icmp6, ipv4, ipv6, slot, tcp, udp
 from pyovn.packet.compose import NEIGHBOR6, compose
 from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, SCTP, TCP, UDP, empty_flow, parse_flow
+from pyovn.packet.ipv6 import solicited_node
 from pyovn.packet.malformed import Malformed
 
 MARK = b"\xfe\x0cpyovn twin"
@@ -16,7 +17,6 @@ MARK = b"\xfe\x0cpyovn twin"
 option.
 """
 _SOLICITATION, _ADVERTISEMENT = NEIGHBOR6
-_SOLICITED_NODE = 0xFF02 << 112 | 0x1FF << 24
 _IPV6_MULTICAST_MAC = 0x3333_FF00_0000
 _LOW_BITS = 0xFF_FFFF
 _SEQUENCE_NUMBERS = ((1000, 0, tcp.SYN), (5000, 1001, tcp.SYN | tcp.ACK), (1001, 5001, tcp.ACK), (5001, 1001, tcp.ACK))
@@ -126,7 +126,7 @@ class Neighbor(NamedTuple):
         if self.is_request:
             group = self.other_ip & _LOW_BITS
             flow[slot.ETH_DST] = _IPV6_MULTICAST_MAC | group
-            flow[slot.IPV6_DST] = _SOLICITED_NODE | group
+            flow[slot.IPV6_DST] = solicited_node(group)
             flow[slot.TP_SRC], flow[slot.ND_TARGET], flow[slot.ARP_SHA] = _SOLICITATION, self.other_ip, self.mac
         else:
             flow[slot.TP_SRC], flow[slot.ND_TARGET], flow[slot.ARP_THA] = _ADVERTISEMENT, self.ip, self.mac

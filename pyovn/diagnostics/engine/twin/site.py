@@ -14,6 +14,7 @@ from pyovn.diagnostics.engine.twin.rows import idle_port
 from pyovn.diagnostics.model.network.addresses import macs_in
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.engine.database import Database
+from pyovn.packet.udp import VXLAN_PORT
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig
 from pyovn.vswitch.effects import Datagram, Transmit, Udp
@@ -21,7 +22,6 @@ from pyovn.vswitch.effects import Datagram, Transmit, Udp
 MAX_TURNS = 5_000
 """The limit of a twin's work for one packet, which ends a forwarding loop."""
 _VXLAN_FLAGS = 0x08 << 56
-_VXLAN_PORT = 4789
 Receive = Callable[[bytes], None]
 
 
@@ -137,7 +137,7 @@ class Site:
                             self._enter,
                             host,
                             None,
-                            Datagram(int(own), address, own.version, _VXLAN_PORT, header + frame),
+                            Datagram(int(own), address, own.version, VXLAN_PORT, header + frame),
                         )
                     )
 
