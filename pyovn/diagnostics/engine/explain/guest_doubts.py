@@ -7,6 +7,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.fault import Fate, Fault, Row
+from pyovn.catalogue.fix import line_of
 from pyovn.catalogue.hosts import Host
 from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.placement import is_registered
@@ -55,7 +56,8 @@ def _rivalries(
     for host in excluded:
         # A migration that waits for its target looks the same as one whose port has been switched over too early.
         fact = f"{called(port)} has an interface on {holder}, which has bound it, and on {host.name}"
-        yield f"{fact}; it is cut off if its VM runs on the latter: {migration_fix(port.name, wanted, host.name)}"
+        fix = migration_fix(port.name, wanted, host.name)
+        yield f"{fact}; it is cut off if its VM runs on the latter: {line_of(fix)}"
     rivals = [host.title for host in others if host not in excluded]
     is_contested = len(others) < len(reporters)
     # Unless the holder reports the conflict too, the other interface may only have an outdated version, and then takes

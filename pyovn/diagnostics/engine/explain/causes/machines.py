@@ -128,17 +128,15 @@ def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) ->
     elif is_stranded(question.network, port):
         yield ports.stranded(_subject(port, row), is_lost=needs_tunnel(question))
     else:
-        yield (
-            _on_wrong_host(question, port, row)
-            or _used_by_others(question, port, row)
-            or _unplugged(question, port, row)
-        )
+        yield (_on_wrong_host(question, port, row) or used_by_others(question, port) or _unplugged(question, port, row))
 
 
-def _used_by_others(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Fault | None:
-    """The cause if the question, the user's file or `port_security` gives a port's address to other VMs."""
+def used_by_others(question: Question, port: LogicalPort) -> Fault | None:
+    """The cause if the question, the user's file or `port_security` gives an unbound port's address to other VMs."""
     network = question.network
-    if any(InterfaceIds.iface_id(each.external_ids) == port.name for each in question.interfaces):
+    row = question.northbound.named(nb.LogicalSwitchPort, port.name)
+    is_plugged = any(InterfaceIds.iface_id(each.external_ids) == port.name for each in question.interfaces)
+    if row is None or port.kind or port.chassis or is_plugged or not question.on_hosts:
         return None
     ends = question.start, question.goal
     for address in (each for each in ips_of(port) if (":" in each) == question.ipv6):

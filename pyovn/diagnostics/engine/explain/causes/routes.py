@@ -19,7 +19,7 @@ from pyovn.diagnostics.engine.explain.causes.attachments import (
     without_localnet,
 )
 from pyovn.diagnostics.engine.explain.causes.balancing import missing_backend
-from pyovn.diagnostics.engine.explain.causes.machines import port_faults
+from pyovn.diagnostics.engine.explain.causes.machines import port_faults, used_by_others
 from pyovn.diagnostics.engine.explain.causes.neighbors import in_port_security, no_such_address, unlisted_machine
 from pyovn.diagnostics.engine.explain.causes.outside import only_for_snat
 from pyovn.diagnostics.engine.explain.causes.route_commands import destination_of, network_of
@@ -271,7 +271,7 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Fault:
     if port.kind in PHYSICAL and (cause := unlisted_machine(question, leg, port)):
         return cause
     if not routed or leg.seen_destination in ips_of(port):
-        return Fault(f"it arrives at {where} instead", decided)
+        return used_by_others(question, port) or Fault(f"it arrives at {where} instead", decided)
     chosen = chosen_hop(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])
     for step in routed:
         if (cause := unused_routes(question, leg, step)) and port.kind in PHYSICAL:
