@@ -11,7 +11,6 @@ import socket
 import struct
 from collections.abc import Collection
 from contextlib import suppress
-from itertools import groupby
 from typing import NamedTuple
 
 from pyovn.command_io.namespace import LinuxNamespace
@@ -24,6 +23,8 @@ from pyovn.runtime.linux.socket_filter import IF_EQUAL, LOAD_HALF, RETURN, Progr
 MAX_FRAME = 1 << 17
 MAX_BATCH = 256
 """The number of frames that one call reads from a device, so that it ends even in a flood."""
+MAX_SOCKETS = 8
+"""The number of devices above which they share one socket. The kernel takes milliseconds to close each."""
 BUFFER_BYTES = 1 << 21
 _ALL_PROTOCOLS = 3
 _SOL_PACKET = 263
@@ -92,44 +93,55 @@ def program_for(patterns: Collection[Pattern]) -> Program:
 
     The offsets ascend, because a load beyond the frame rejects it.
     """
-    program = []
-    for offset, group in groupby(sorted(set(patterns)), key=lambda pattern: pattern.offset):
-        *first, last = (pattern.value for pattern in group)
-        program.append((LOAD_HALF, 0, 0, offset))
-        program += ((IF_EQUAL, len(first) - number, 0, value) for number, value in enumerate(first))
-        program.append((IF_EQUAL, 0, 1, last))
-        program.append((RETURN, 0, 0, MAX_FRAME))
+    program: list[tuple[int, int, int, int]] = []
+    for pattern in sorted(set(patterns), key=lambda pattern: max(field.offset for field in pattern)):
+        # Built from the end, because a field that differs jumps over the rest of its pattern.
+        rest = [(RETURN, 0, 0, MAX_FRAME)]
+        for field in reversed(pattern):
+            *first, last = sorted(field.values)
+            tests = [(IF_EQUAL, len(first) - number, 0, value) for number, value in enumerate(first)]
+            rest = [(LOAD_HALF, 0, 0, field.offset), *tests, (IF_EQUAL, 0, len(rest), last), *rest]
+        program += rest
     return [*program, (RETURN, 0, 0, 0)]
 
 
 class PacketCapture:
-    """A `Capture` with one packet socket for each device."""
+    """A `Capture` with packet sockets."""
 
     def __init__(self, finder: DeviceFinder, devices: Collection[Watched], patterns: Collection[Pattern]) -> None:
         self._sockets: dict[str, socket.socket] = {}
         self._poll = select.poll()
         program = program_for(patterns)
+        self._names = {device.name for device in devices}
         try:
-            for device in devices:
-                if device.name not in self._sockets:
-                    self._open(device.name, finder.find(device), program)
+            places = {device.name: finder.find(device) for device in devices}
+            local = [name for name, place in places.items() if not place.namespace]
+            if len(local) > MAX_SOCKETS:
+                places = {name: place for name, place in places.items() if place.namespace} | {"": Place("")}
+            for name, place in places.items():
+                self._open(name, place, program)
         except CannotCheck:
             self.close()
             raise
 
     def _open(self, name: str, place: Place, program: Program) -> None:
+        """An empty name stands for all devices of this namespace."""
+        # With the protocol 0, the socket receives nothing until it has its filter and its device.
+        protocol = 0 if name else socket.htons(_ALL_PROTOCOLS)
+        title = name or "the switch's devices"
         try:
             with within(place.namespace):
-                # With the protocol 0, the socket receives nothing until it has its filter and its device.
-                sock = self._sockets[name] = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, 0)
+                sock = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, protocol)
+                self._sockets[name] = sock
                 attach_filter(sock, program)
                 sock.setsockopt(_SOL_PACKET, _PACKET_AUXDATA, 1)
                 sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER_BYTES)
-                sock.bind((place.name, _ALL_PROTOCOLS))
+                if name:
+                    sock.bind((place.name, _ALL_PROTOCOLS))
         except PermissionError:
-            raise CannotCheck(f"cannot capture on {name} without CAP_NET_RAW; run the command as root") from None
+            raise CannotCheck(f"cannot capture on {title} without CAP_NET_RAW; run the command as root") from None
         except OSError as error:
-            raise CannotCheck(f"cannot capture on {name}: {error.strerror}") from None
+            raise CannotCheck(f"cannot capture on {title}: {error.strerror}") from None
         self._poll.register(sock, select.POLLIN)
 
     def frames(self, wait_s: float) -> list[Frame]:
@@ -140,7 +152,7 @@ class PacketCapture:
             with suppress(OSError):
                 for _ in range(MAX_BATCH):
                     found.append(_receive(name, sock))
-        return found
+        return [frame for frame in found if frame.device in self._names]
 
     def close(self) -> None:
         while self._sockets:
@@ -153,4 +165,4 @@ def _receive(device: str, sock: socket.socket) -> Frame:
     if status & _VLAN_VALID:
         data = data[:12] + b"\x81\x00" + tag.to_bytes(2) + data[12:]
     has_checksum = not status & (_CHECKSUM_NOT_READY | _CHECKSUM_VALID)
-    return Frame(device, data, address[2] == socket.PACKET_OUTGOING, has_checksum)
+    return Frame(device or address[0], data, address[2] == socket.PACKET_OUTGOING, has_checksum)

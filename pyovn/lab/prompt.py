@@ -295,12 +295,12 @@ def on_central_node(command: str) -> Callable[[Prompt, list[str]], Outcome]:
 def why(prompt: Prompt, words: list[str]) -> Outcome:
     """Run `pyovn why`, which knows a VM by its port, and a physical machine by its address.
 
-    A probe runs on the host of its sender.
+    A probe or a capture runs on the host of its sender.
     """
     cloud = prompt.cloud
     host = cloud.hosts()[0]
     sender = next((word.partition("@")[0] for word in words if not word.startswith("-")), "")
-    if "--probe" in words and cloud.has(sender) and cloud.find(sender).port:
+    if {"--probe", "--capture"} & set(words) and cloud.has(sender) and cloud.find(sender).port:
         host = cloud.find(sender).host
     words = [cloud.word_for_why(word) for word in words]
     cloud.catch_up()

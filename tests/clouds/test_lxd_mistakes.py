@@ -61,7 +61,7 @@ def operator(site, cloud, shop):
 
 def test_healthy_cluster_raises_no_alarm(site, cloud, shop, operator):
     site.reaches(site.outside, FORWARD, "tcp/22")
-    operator.ask("app web tcp/22", "app reaches web", "network ACL", status=0)
+    operator.ask("app web tcp/22", "lets app reach web", "network ACL", status=0)
     assert not operator.ask(f"internet {FORWARD} tcp/22", "network forward", status=0)["notes"]
     for service in ("dhcp", "dns"):
         operator.ask(f"web {service}", on=cloud.hosts[0], status=0)

@@ -51,6 +51,8 @@ TRAFFIC
 OPTIONS
   --probe             on the host of SRC, send the packet and find where it is lost; on another
                       host of the path, wait for it. It sends icmp, tcp/PORT, DNS and DHCP
+  --capture           on any host of the path, wait for a packet that you send, and tell how far it
+                      and its reply get. It sends nothing
   --size=BYTES        ask about IP packets of this size, which must not be fragmented
   --packets           add an example packet for ovn-trace to each line of a table
   --preview           test the fix however long that takes, and also with --pipeline
@@ -78,7 +80,7 @@ def run(
     host: HostAccess | None = None,
 ) -> int:
     """The whole command; returns the exit status."""
-    options = "from= to= packets pipeline direct preview no-preview no-history history? backup= probe size="
+    options = "from= to= packets pipeline direct preview no-preview no-history history? backup= probe capture size="
     return QuestionRun(env, out, err, connect, host).run("pyovn why", options, argv, _why)
 
 
@@ -96,7 +98,7 @@ def _why(call: QuestionRun) -> int:
     if "pipeline" in options and "no-hosts" in options:
         raise CommandError("--pipeline needs the hosts of a southbound database")
 
-    if "probe" in options or "size" in options:
+    if options.keys() & {"probe", "capture", "size"}:
         return _run_with_probe_or_size(call, words)
     if "history" in options or "backup" in options:
         return _run_with_history(call, words)
@@ -111,7 +113,7 @@ def _run_with_probe_or_size(call: QuestionRun, words: list[str]) -> int:
 
     probing.check_options(call)
     lacks_northbound = False
-    if "probe" in call.options:
+    if call.options.keys() & {"probe", "capture"}:
         lacks_northbound = probing.use_database_of_host(call)
     host = _in_only_zone(call, "--size")
     return probing.run(call, words, host.interfaces, host.add_faults, lacks_northbound=lacks_northbound)

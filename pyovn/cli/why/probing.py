@@ -1,4 +1,6 @@
-"""`pyovn why --probe` and `--size`. Both ask about one packet, and amend the answer that the databases give."""
+"""`pyovn why --probe`, `--capture` and `--size`. Each asks about one packet, and amends the answer that the
+databases give.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +26,7 @@ from pyovn.diagnostics.model.network.errors import CannotCheck, Unclear
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.tools.doctor.node import TLS_OPTIONS, Node
 from pyovn.diagnostics.tools.doctor.probe_host import NodeProbeHost
-from pyovn.diagnostics.tools.probe.asking import Asked, probe_question
+from pyovn.diagnostics.tools.probe.asking import Asked, probe_question, watch_question
 from pyovn.diagnostics.tools.probe.outcome import Outcome, with_outcome
 from pyovn.diagnostics.tools.probe.plan import sending_port
 from pyovn.diagnostics.tools.probe.southbound_only import fetch_among, rows_of_sender, without_rows
@@ -39,17 +41,27 @@ if TYPE_CHECKING:
     from pyovn.diagnostics.tools.doctor.system import System
 
 SIZES = range(68, 65536)
-_CONFLICTS = {"size": ("history", "backup", "packets"), "probe": ("history", "backup", "packets", "no-hosts")}
+_CONFLICTS = {
+    "capture": ("probe", "size", "history", "backup", "packets", "no-hosts"),
+    "probe": ("history", "backup", "packets", "no-hosts"),
+    "size": ("history", "backup", "packets"),
+}
+
+
+def _main_option(options: Mapping[str, str]) -> str:
+    return next(option for option in _CONFLICTS if option in options)
 
 
 def check_options(call: QuestionRun) -> None:
-    """Raise `CommandError` if `--probe` or `--size` does not go with the other options."""
+    """Raise `CommandError` if one of these options does not go with the other options."""
     options = call.options
     if "size" in options and whole_number(options["size"], 0) not in SIZES:
         raise CommandError(f"--size={options['size']}: the size of an IP packet is {SIZES[0]} to {SIZES[-1]} bytes")
-    if "probe" in options and (call.bundle or any(is_file(call.remote(each)) for each in (NORTHBOUND, SOUTHBOUND))):
+    main = _main_option(options)
+    if main != "size" and (call.bundle or any(is_file(call.remote(each)) for each in (NORTHBOUND, SOUTHBOUND))):
         raise CommandError(
-            "--probe needs the running databases of this host's zone, because it must know which ports the host has now"
+            f"--{main} needs the running databases of this host's zone, "
+            "because it must know which ports the host has now"
         )
     for option, conflicts in _CONFLICTS.items():
         for other in conflicts:
@@ -120,7 +132,7 @@ def run(
             if size:
                 found = with_size(asked.question, found, size)
             found = add_local_faults(found)
-            if "probe" not in options:
+            if _main_option(options) == "size":
                 return found
             # An answer is made again after the test of its fix, but its probe is sent only once.
             if not probes:
@@ -129,6 +141,8 @@ def run(
 
         if "probe" in options:
             sending_port(asked.question)
+        elif lacks_northbound and asked.question.start.port is None:
+            raise Unclear("only the northbound database shows how traffic from outside enters; add --nb=REMOTE")
         reply = about_pair(network, words, options, interfaces, call.copy, amend=amend)
         assert reply is not None
         return reply.status, reply.output
@@ -152,10 +166,7 @@ def _asked(
     network: ReadNetwork, words: Sequence[str], options: Mapping[str, str], interfaces: Sequence[vswitch.Interface]
 ) -> Asked:
     """Raises `Unclear` unless the words name one packet or one service."""
-    refusal = (
-        f"--{'probe' if 'probe' in options else 'size'} needs one sender, one target and one port, and not "
-        "groups or ranges"
-    )
+    refusal = f"--{_main_option(options)} needs one sender, one target and one port, and not groups or ranges"
     size = whole_number(options.get("size", "0"))
     start = single_end(network, words[0])
     if start is None:
@@ -163,6 +174,8 @@ def _asked(
     question = Question(network, start, start, PacketKind(), "no-hosts" not in options, interfaces)
     is_name_query = len(words) == 3 and words[1] == "dns"
     if (len(words) == 2 or is_name_query) and words[1] in SERVICES and not is_name(network, words[1]):
+        if "capture" in options:
+            raise Unclear(f"--capture does not go with {words[1]}; name the server's address and port")
         if size and words[1] != "metadata":
             raise Unclear(f"--size does not go with {words[1]}")
         return Asked(question, words[1], "".join(words[2:]), size)
@@ -193,20 +206,22 @@ def _no_single_end(network: ReadNetwork, word: str, refusal: str) -> Unclear:
 
 
 def _probe(call: QuestionRun, asked: Asked, predicted: Answer, words: Sequence[str]) -> tuple[Outcome, ProbeResult]:
+    option = _main_option(call.options)
     system = call.host.system()
     if system is None:
-        raise CommandError("--probe needs access to a host")
+        raise CommandError(f"--{option} needs access to a host")
     size = [f"--size={asked.size}"] if asked.size else []
-    command = shlex.join(["pyovn", "why", "--probe", *size, *words])
+    command = shlex.join(["pyovn", "why", f"--{option}", *size, *words])
 
     def announce(text: str) -> None:
         call.err.write(printable(f"pyovn why: {text}") + "\n")
 
     try:
         with closing(system):
-            return probe_question(_host(call, system, asked.question.network), asked, predicted, command, announce)
+            examine = watch_question if option == "capture" else probe_question
+            return examine(_host(call, system, asked.question.network), asked, predicted, command, announce)
     except CannotCheck as error:
-        raise CommandError(f"cannot probe: {error}") from None
+        raise CommandError(f"cannot {option}: {error}") from None
 
 
 def _host(call: QuestionRun, system: System, network: ReadNetwork) -> NodeProbeHost | None:

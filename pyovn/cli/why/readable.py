@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pyovn.diagnostics.tools.policy.expectations import CheckResult
 
 MAX_CHANGES = 6
-_SENTENCES = ("source", "destination", "sentence", "effect", "fork_doubt")
+_SENTENCES = ("source", "destination", "sentence", "effect", "fork_doubt", "claim", "forwarder", "doubt")
 _LISTS = ("owner", "advice", "opens", "closes", "depends", "notes", "pipeline")
 """The fields of an `Answer` that have prose."""
 

@@ -35,8 +35,12 @@ def table_scope_section(table: TrafficTable) -> Section:
 
 def _scope(answer: Answer) -> str:
     can_be_sent = answer.traffic in ("icmp", "udp/53", "dhcp") or answer.traffic.startswith("tcp/")
+    can_be_watched = answer.traffic.startswith(("icmp", "tcp/", "udp/", "sctp/"))
+    hosts = [hop.host for hop in answer.way if hop.host]
     if not can_be_sent or len(answer.way) < 2 or answer.way[0].kind != "port":
-        return _ON_EACH_HOST
+        if not can_be_watched or not hosts:
+            return _ON_EACH_HOST
+        return f"{_ONLY_CONFIGURATION}; to watch your own packets, add --capture on {hosts[0]}"
     host = answer.way[0].host or "the sender's host"
     return (
         f"{_ONLY_CONFIGURATION}; "

@@ -22,12 +22,23 @@ MAX_LINES = 12
 WIDEST_COLUMN = 48
 HEADING = "LINE  RESULT   EXPECTATION"
 NOT_TRIED = "not tested; it may need further commands, and allow other traffic"
-_INTERNAL_FIELDS = ("awaits_twin", "leads", "is_for_one_family", "leaves_zone", "target_kind", "fork_doubt")
+_INTERNAL_FIELDS = (
+    "awaits_twin",
+    "leads",
+    "is_for_one_family",
+    "leaves_zone",
+    "target_kind",
+    "fork_doubt",
+    "claim",
+    "forwarder",
+    "doubt",
+    "is_observed",
+)
 _PASSES = {True: "it passes", False: "it passes only sometimes", None: "it passes at least sometimes"}
 """The words for each value of `Answer.always`."""
 _VERDICTS = {
     Verdict.YES: "yes",
-    Verdict.UNCONFIRMED: "unknown, but according to the databases",
+    Verdict.UNCONFIRMED: "unknown",
     Verdict.UNKNOWN: "unknown",
     Verdict.NO: "no",
 }
@@ -71,15 +82,25 @@ def fields_of(value: Any) -> dict[str, Any]:
 
 def answer_lines(answer: Answer) -> Iterator[str]:
     """The output lines of an answer about one packet."""
-    yield f"{_VERDICTS[answer.verdict]}: {answer.sentence}"
+    yield f"{_VERDICTS[answer.verdict]}: {_headline(answer)}"
     yield ""
-    yield from _labelled([*_details(answer), scope_section(answer)])
+    yield from _labelled([*_details(answer, has_headline=True), scope_section(answer)])
+
+
+def _headline(answer: Answer) -> str:
+    """The text after the verdict. People ask because traffic fails, so it names a fault or the limit of a *yes*."""
+    if answer.verdict is Verdict.UNCONFIRMED and answer.doubt:
+        return answer.doubt
+    if not answer.reached or answer.is_observed:
+        return answer.sentence
+    claim = answer.claim or f"according to the configuration, {answer.sentence}"
+    return f"{claim}, if {answer.forwarder} passes the packets on" if answer.forwarder else claim
 
 
 def answer_sections(answer: Answer) -> Iterator[Section]:
     """The same for the map, which has its own layout. The first label is the verdict."""
-    yield _VERDICTS[answer.verdict], [answer.sentence]
-    yield from _without_empty_lines([*_details(answer), scope_section(answer)])
+    yield _VERDICTS[answer.verdict], [_headline(answer)]
+    yield from _without_empty_lines([*_details(answer, has_headline=True), scope_section(answer)])
 
 
 def example_lines(answer: Answer) -> Iterator[str]:
@@ -89,7 +110,7 @@ def example_lines(answer: Answer) -> Iterator[str]:
     yield from _labelled(_details(answer))
 
 
-def _details(answer: Answer) -> Iterator[Section]:
+def _details(answer: Answer, *, has_headline: bool = False) -> Iterator[Section]:
     yield "path", [_path(answer.way)]
     if not _returns_by_same_path(answer):
         yield "back", [_path(answer.back)]
@@ -116,6 +137,8 @@ def _details(answer: Answer) -> Iterator[Section]:
     yield "depends", answer.depends
     notes = [f"the path is incomplete: {gap}" for gap in answer.incomplete]
     notes += [note for note in answer.notes if note not in answer.incomplete]
+    if has_headline and answer.verdict is Verdict.UNCONFIRMED and answer.doubt:
+        notes = [f"according to the databases, {answer.sentence}", *(note for note in notes if note != answer.doubt)]
     yield "note", notes
 
     if removal := answer.suggestion:
@@ -181,7 +204,7 @@ def _table_headline(table: TrafficTable) -> str:
     claim = f"{traffic} passes from {table.source} to {table.destination}"
     if table.reached:
         condition = OTHER_ZONE if table.incomplete and not table.unknown else ""
-        return f"yes: {claim}{condition}"
+        return f"yes: the configuration lets {traffic} pass from {table.source} to {table.destination}{condition}"
     if table.certain:
         return f"no: no {claim}"
     return f"unknown: whether {claim}"

@@ -6,7 +6,7 @@ from collections.abc import Collection
 from functools import partial
 
 from pyovn.diagnostics.model.network.errors import CannotCheck
-from pyovn.diagnostics.tools.probe.host import Frame, Pattern, Watched
+from pyovn.diagnostics.tools.probe.host import Field, Frame, Pattern, Watched
 from pyovn.lab import capture
 from pyovn.lab.guest.device import Device
 from pyovn.lab.node import Node
@@ -25,7 +25,7 @@ class NodeCapture:
 
     def __init__(self, node: Node, devices: Collection[Watched], patterns: Collection[Pattern]) -> None:
         self._world = node.world
-        self._patterns = [(pattern.offset, pattern.value.to_bytes(2)) for pattern in patterns]
+        self._patterns = patterns
         self._frames: list[Frame] = []
         found = {each.name: device_of(node, each) for each in devices}
         self._captures = [
@@ -34,7 +34,11 @@ class NodeCapture:
         ]
 
     def _matches(self, frame: bytes) -> bool:
-        return any(frame.startswith(value, offset) for offset, value in self._patterns)
+        def has(field: Field) -> bool:
+            value = frame[field.offset : field.offset + 2]
+            return len(value) == 2 and int.from_bytes(value) in field.values
+
+        return any(all(map(has, pattern)) for pattern in self._patterns)
 
     def _keep(self, device: str, seen: capture.Seen) -> None:
         self._frames.append(Frame(device, seen.frame, seen.outwards))

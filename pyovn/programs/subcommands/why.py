@@ -120,7 +120,7 @@ def main(words: list[str]) -> int:
     """Run `pyovn why`; returns the exit status."""
     from pyovn.cli.why.ask import run
 
-    if "--probe" in words and is_directed_to_lab():
+    if {"--probe", "--capture"} & set(words) and is_directed_to_lab():
         sys.stderr.write(refusal_in_lab(["why", *words]))
         return NO_ANSWER
     return _run(run, words)

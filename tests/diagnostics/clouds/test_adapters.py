@@ -37,7 +37,7 @@ def test_every_id_of_an_instance_is_accepted_and_json_keeps_the_port():
         port.addresses[0][:17].upper(),
         port.name,
     ):
-        assert NEUTRON.why(f"web1 {name} tcp/22").text.startswith("yes: web1 reaches db1\n")
+        assert NEUTRON.why(f"web1 {name} tcp/22").text.startswith("yes: the configuration lets web1 reach db1\n")
     assert answer(NEUTRON, "web1 db1 tcp/22")["destination"] == port.name
     router = NEUTRON.rows(nb.LogicalRouter)[0].name.removeprefix("neutron-")
     for group in (
@@ -68,8 +68,12 @@ def test_every_id_of_an_instance_is_accepted_and_json_keeps_the_port():
         (NEUTRON, "internet db1@10.0.2.220 tcp/22", ["db1 has no floating IP", "openstack floating ip set"]),
         (NEUTRON, "internet db1 tcp/5432", ["--ethertype IPv6", "by IPv4: db1 has no floating IP"]),
         (KUBERNETES, "web-n1 dhcp", ["none for an ordinary pod"]),
-        (NEUTRON, "db1 dhcp", ["yes: db1 gets 10.0.2.220 by DHCP and 2001:db8:a02::3af by DHCPv6"]),
-        (NEUTRON, "web1 dns", ["yes: web1 reaches 198.51.100.53, its DNS server"]),
+        (
+            NEUTRON,
+            "db1 dhcp",
+            ["yes: according to the configuration, db1 gets 10.0.2.220 by DHCP and 2001:db8:a02::3af by DHCPv6"],
+        ),
+        (NEUTRON, "web1 dns", ["yes: the configuration lets web1 reach 198.51.100.53, its DNS server"]),
         (NEUTRON, "web1 metadata", ["unknown", "metadata/front on h1.cloud.test", "ask there"]),
         (
             KUBERNETES,
@@ -89,7 +93,7 @@ def test_every_id_of_an_instance_is_accepted_and_json_keeps_the_port():
             ["network ACLs of db", "lxc network acl rule add ACL ingress action=allow source=10.1.0.2"],
         ),
         (LXD, "backup web tcp/80", ["change:  egress rules do not apply between hosts", "backup is on another host"]),
-        (LXD, "db dhcp", ["yes: db gets 10.1.0.3 by DHCP and an IPv6 prefix"]),
+        (LXD, "db dhcp", ["yes: according to the configuration, db gets 10.1.0.3 by DHCP and an IPv6 prefix"]),
         (
             LXD_FORWARD,
             "internet 203.0.113.200 tcp/22",

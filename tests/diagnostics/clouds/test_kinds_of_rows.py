@@ -141,7 +141,7 @@ def test_policy_that_blocks_one_of_two_backends_does_not_become_the_sentence_of_
     cloud.add("lr-add r -- lrp-add r rb 02:00:00:00:00:01 192.168.0.1/24 -- lsp-add-router-port blue br rb")
     text = cloud.why("shop/web 10.96.0.5 tcp/80")
     assert (
-        text.startswith("yes: shop/web reaches 10.96.0.5")
+        text.startswith("yes: the configuration lets shop/web reach 10.96.0.5")
         and ", but only sometimes\n" in text
         and "kubectl apply" in text
     ), text

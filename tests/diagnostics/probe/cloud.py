@@ -24,6 +24,7 @@ def build():
     net.node("n1", "192.168.0.1", central=True)
     net.node("n2", "192.168.0.2")
     net.overlay()
+    net.nbctl("set-connection", "ptcp:6641")
     net.switch("web", "10.0.1.0/24", "fd00:1::/64", dhcp=True)
     net.switch("db", "10.0.2.0/24", "fd00:2::/64")
     net.router("r1", "web", "db", outside="172.16.0.10/24", gateway="n1")
@@ -72,20 +73,27 @@ def probe(net, words, host="n1"):
     return done.status, done.out + done.err
 
 
-def while_waiting(net, command, *, waiter, sender):
+def while_waiting(net, command, *, waiter, sender, sent=""):
     """The outcome of a command on a host that waits for a probe.
 
-    The sender's host runs it as soon as the other one captures.
+    The sender's host runs it, or the line `sent`, as soon as the other one captures.
     """
     frames = NodeCapture.frames
 
     def send_first(capture, wait_s):
         NodeCapture.frames = frames
-        net.sh(sender, command)
+        net.sh(sender, sent or command)
         return frames(capture, wait_s)
 
     with patch.object(NodeCapture, "frames", send_first):
         return net.sh(waiter, command)
+
+
+def capture(net, words, sent, *, host="n1", sender="vm1"):
+    """The exit status and the output of `pyovn why --capture`, while a machine runs the line `sent`."""
+    command = f"pyovn why --nb=tcp:192.168.0.1:6641 --capture {words}"
+    done = while_waiting(net, command, waiter=host, sender=sender, sent=sent)
+    return done.status, done.out + done.err
 
 
 def faults(net, host="n1", option="--probe"):

@@ -21,6 +21,10 @@ def test_guide_shows_real_output(tmp_path):
     play(reader, PAGE, "Large packets")
     net.cable("node2", "mtu=0")
 
+    play(reader, PAGE, "When this host loses the packet")
+    (watching,) = steps(PAGE, "Watch your own traffic")
+    watching.check(while_waiting(net, watching.command, waiter="node1", sender="vm1", sent="ping -c 1 10.0.1.3").out)
+
     net.must("db1", "ip addr flush dev db1")
     play(reader, PAGE, "When no reply comes")
     (waiting,) = steps(PAGE, "Following the probe on another host")

@@ -8,8 +8,8 @@ from random import Random
 import pytest
 
 from tests.diagnostics.probe.benchmark.__main__ import CAUSE, HOP, PATHS, examine_healthy, run_fault
-from tests.diagnostics.probe.benchmark.faults import FAULTS
-from tests.diagnostics.probe.benchmark.site import Site
+from tests.diagnostics.probe.benchmark.faults import FAULTS, HOSTS
+from tests.diagnostics.probe.benchmark.site import GUEST, Site, Traffic
 from tests.integration import needs
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
@@ -49,7 +49,12 @@ def test_healthy_network_raises_no_alarm(site):
 
 @pytest.mark.parametrize(
     ("kind", "result"),
-    [("NAT between the hosts", CAUSE), ("hypervisor filters MAC addresses", CAUSE), ("narrow underlay", HOP)],
+    [
+        ("NAT between the hosts", CAUSE),
+        ("hypervisor filters MAC addresses", CAUSE),
+        ("narrow underlay", HOP),
+        *((kind, CAUSE) for kind, fault in FAULTS.items() if fault.group == HOSTS),
+    ],
 )
 def test_why_locates_a_fault(site, kind, result):
     assert run_fault(site, kind, Random(0), "")["result"] == result
@@ -67,6 +72,54 @@ def test_icmp_error_from_a_narrow_card_does_not_hide_that_large_replies_are_lost
     cause("narrow card of the sender's host")
     answer = site.probe(OVERLAY._replace(kind=kind))
     assert answer["status"] != 0 and "do not fit through the tunnels" in answer["sentence"]
+
+
+def test_far_target_of_a_vm_with_an_unknown_gateway_is_unknown_until_that_is_stated(site):
+    traffic = Traffic("p3", "1.1.1.1", "icmp")
+    assert site.comes_to_work(traffic)
+    answer = site.probe(traffic)
+    assert answer["status"] == 2
+    assert answer["missing"][0].startswith("the gateway of p3")
+
+    entry = '[[guest]]\\nport = "p3"\\nroutes = [{ prefix = "default", via = "172.16.0.1" }]'
+    site.run("n1", f"printf '{entry}' >/run/tmp/outside.toml")
+    assert site.probe(traffic._replace(kind="icmp --outside=/run/tmp/outside.toml"))["status"] == 0
+
+
+def test_capture_follows_traffic_from_outside_and_finds_a_narrow_device(site):
+    site.run("n1", "ovn-nbctl --wait=hv lr-nat-add r1 dnat_and_snat 172.16.0.21 10.0.1.11")
+    try:
+        site.run("outside", "ping -c 1 -w 60 172.16.0.21")
+        answer = site.capture("internet 172.16.0.21 tcp/80", "n1", "outside", f"{GUEST} fetch 172.16.0.21")
+        assert (answer["reached"], answer["certain"]) == (True, True), answer
+
+        site.run("n1", "ip link set t-vm1 mtu 1400")
+        answer = site.capture("internet 172.16.0.21", "n1", "outside", "ping -c 2 -W 1 -M do -s 1472 172.16.0.21")
+        assert answer["sentence"] == "packets of 1500 bytes do not fit through the device of vm1"
+    finally:
+        site.run("n1", "ip link set t-vm1 mtu 1500; ovn-nbctl --wait=hv lr-nat-del r1 dnat_and_snat")
+
+
+def test_capture_sees_a_connection_stall_behind_a_narrow_underlay(site, cause):
+    cause("underlay narrow on the way back")
+    answer = site.capture("vm3 10.0.1.11 tcp/80", "n2", "n2", f"ip netns exec vm3 {GUEST} fetch 10.0.1.11")
+    assert answer["sentence"].startswith("connections open, and then stall: the packets of 1500 bytes from vm3"), answer
+
+
+def test_trace_follows_a_load_balancer_to_the_backend_of_its_affinity(site):
+    balancer = "lb-add shop 10.0.9.1:80 10.0.2.12:80,10.0.1.14:80 -- ls-lb-add web shop"
+    site.run("n1", f"ovn-nbctl --wait=hv {balancer} -- set Load_Balancer shop options:affinity_timeout=600")
+    # This is the flow that a connection to vm2 would learn.
+    learned = "table=78,tcp,nw_src=10.0.1.11,nw_dst=10.0.9.1"
+    actions = "load:1->NXM_NX_REG10[14],load:0xa00020c->NXM_NX_REG4[],load:80->NXM_NX_REG2[0..15]"
+    site.run("n1", f"ovs-ofctl add-flow br-int '{learned},actions={actions}'")
+    try:
+        site.run("n1", "ovs-ofctl add-flow br-int table=45,priority=300,ip,nw_dst=10.0.2.12,actions=drop")
+        answer = site.probe(Traffic("vm1", "10.0.9.1", "tcp/80"))
+        assert "ip,nw_dst=10.0.2.12, priority 300" in answer["sentence"], answer
+    finally:
+        site.run("n1", "ovs-ofctl --strict del-flows br-int table=45,priority=300,ip,nw_dst=10.0.2.12")
+        site.run("n1", f"ovs-ofctl del-flows br-int {learned}; ovn-nbctl --wait=hv lb-del shop")
 
 
 def test_doctor_finds_a_tunnel_that_is_dead_in_one_direction_while_the_peer_sends(site, cause):

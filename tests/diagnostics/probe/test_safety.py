@@ -13,7 +13,7 @@ from pyovn.diagnostics.tools.probe.headers import ARP, headers_of, tunneled
 from pyovn.packet import dhcp4, tcp
 from pyovn.packet.address import format_ipv4, parse_mac
 from pyovn.packet.flow import ICMP, TCP
-from tests.diagnostics.probe.cloud import checks, filter_frames, nb, probe
+from tests.diagnostics.probe.cloud import capture, checks, filter_frames, nb, probe
 
 ROUTER_MAC = parse_mac("02:00:ac:10:00:0a")
 
@@ -24,9 +24,9 @@ def packets_of(net, host):
     packets = []
     captures = [device.capture() for device in net.nodes[host].devices.guests.values()]
     yield packets
-    for capture in captures:
-        capture.stop()
-        packets += (tunneled(each) or each for seen in capture if (each := headers_of(seen.frame)))
+    for recording in captures:
+        recording.stop()
+        packets += (tunneled(each) or each for seen in recording if (each := headers_of(seen.frame)))
 
 
 @pytest.fixture
@@ -92,6 +92,9 @@ def test_few_packets_go_to_the_target_and_the_router_and_complete_no_connection(
     with packets_of(net, "n2") as packets:
         assert probe(net, "vm1 vm2 tcp/80")[0] == 0
         net.wait(1)
+    # One packet asks the sender's own guest for its address, and claims none.
+    to_guest = packet_outs.pop(next(at for at, each in enumerate(packet_outs) if not each.source))
+    assert (to_guest.protocol, format_ipv4(to_guest.destination)) == (ARP, "10.0.1.2")
     assert {format_ipv4(each.destination) for each in packet_outs} == {"10.0.1.1", "10.0.2.2"} and len(
         packet_outs
     ) <= 10
@@ -177,6 +180,11 @@ def test_question_without_the_option_loads_no_probes():
     loaded = subprocess.check_output(
         [sys.executable, "-c", f"import sys, {modules}; print(*sys.modules)"], text=True
     ).split()
-    assert {name for name in loaded if name.startswith("pyovn.diagnostics.tools.probe.")} == {
-        "pyovn.diagnostics.tools.probe.fault"
-    }
+    assert {name for name in loaded if name.startswith("pyovn.diagnostics.tools.probe.")} == set()
+
+
+def test_capture_sends_nothing_even_to_locate_a_loss(net, undo, packet_outs):
+    net.must("vm1", "ping -c 1 1.1.1.1")
+    undo(filter_frames(net, "n1", "eth1", lambda frame: False))
+    status, text = capture(net, "vm1 1.1.1.1", "ping -c 1 -W 1 1.1.1.1")
+    assert (status, packet_outs) == (2, []), text

@@ -206,7 +206,8 @@ def test_flow_that_drops_the_probe_blames_this_switch(net, undo):
     status, text = probe(net, "vm1 vm2 tcp/80")
     assert (status, text.splitlines()[0]) == (
         1,
-        "no: the switch of n1 drops the probe, although the logical flows let it pass",
+        "no: the bridge br-int of n1 drops the probe: its flow `tcp,tp_dst=80, priority 65000` in table 0 passes it to "
+        "no port",
     ), text
 
 
@@ -281,8 +282,15 @@ def test_host_without_the_northbound_database_still_tells_an_acl_from_a_tunnel(n
 
 
 @LONG
-def test_nested_port_sends_with_its_tag(net):
+def test_nested_port_sends_with_its_tag(net, undo):
     nb(net, "lsp-add web inner vm1 7 -- lsp-set-addresses inner '02:00:00:00:00:77 10.0.1.77'")
+    _, text = probe(net, "inner vm2 icmp")
+    assert "a ping from 10.0.1.77 to 10.0.2.2 was sent into the tunnel to n2, and got its reply" in text
+    assert text.startswith("unknown: inner does not answer for its address")
+
+    undo("vm1", "ip link del inner")
+    net.must("vm1", "ip link add link vm1 name inner address 02:00:00:00:00:77 type vlan id 7")
+    net.must("vm1", "ip link set inner up && ip addr add 10.0.1.77/32 dev inner")
     status, text = probe(net, "inner vm2 icmp")
     assert status == 0, text
 

@@ -68,7 +68,10 @@ def test_record_of_an_old_domain_is_revealed(net):
     status, text = why(net, "vm1 dns web")
     assert status == 2 and "switch web has no DNS record for web.fresh, but has web.former" in text, text
     status, text = why(net, "vm1 dns WEB.former")
-    assert (status, text.splitlines()[0]) == (0, "yes: OVN resolves web.former for vm1: 10.0.1.3"), text
+    assert (status, text.splitlines()[0]) == (
+        0,
+        "yes: according to the configuration, OVN resolves web.former for vm1: 10.0.1.3",
+    ), text
 
 
 def test_router_as_dns_server_answers_for_the_records(net):

@@ -44,7 +44,10 @@ def test_waiting_host_shows_a_guest_that_does_not_answer(net, undo):
     undo("vm2", "ip addr add 10.0.2.2/24 dev vm2; ip route replace default via 10.0.2.1")
     net.must("vm2", "ip addr del 10.0.2.2/24 dev vm2")
     status, text = both(net, "vm1 10.0.2.2 icmp")
-    assert status == 2 and "the probe is delivered to vm2, which does not answer" in text, text
+    assert (status, text.splitlines()[0]) == (
+        1,
+        "no: vm2 does not answer for its address 10.0.2.2: the guest is down, or has another address",
+    )
 
 
 @pytest.mark.long

@@ -37,7 +37,7 @@ def ask(lab, question):
 
 def test_answer_shows_the_hosts_that_the_request_and_the_reply_pass(tenants):
     lines = tenants.must("node1", "pyovn why --pipeline a c tcp/80").splitlines()
-    assert lines[0] == "yes: a reaches c"
+    assert lines[0] == "yes: the configuration lets a reach c"
     assert lines[3:6] == [
         "  hosts:   request: a → node1 → node2 → c",
         "           reply: c → node2 → node1 → a",

@@ -247,7 +247,7 @@ def test_missing_uplink_makes_the_verdict_unknown_only_for_external_paths(lab):
     lab.must("node1", "ovs-vsctl del-port br-ex eth1")
     done = lab.sh("node1", "pyovn why a internet")
     assert done.status == 2 and "on node1, the bridge br-ex has no uplink" in done.out
-    assert lab.must("node1", "pyovn why a c").startswith("yes: a reaches c")
+    assert lab.must("node1", "pyovn why a c").startswith("yes: the configuration lets a reach c")
 
 
 def test_missing_uplink_makes_the_verdict_unknown_between_two_hosts_of_a_vlan(lab):
@@ -430,7 +430,7 @@ def test_nbctl_check_allows_removing_the_standby_gateway_but_not_the_active_one(
 def test_why_reports_that_an_external_sender_reaches_the_vm_at_its_floating_ip(lab):
     change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3")
     assert lab.must("node1", "pyovn why 172.16.0.1 10.0.1.3 tcp/80").startswith(
-        "yes: 172.16.0.1 reaches 10.0.1.3 at 172.16.0.22\n"
+        "yes: the configuration lets 172.16.0.1 reach 10.0.1.3 at 172.16.0.22\n"
     )
 
 

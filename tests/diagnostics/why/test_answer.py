@@ -39,7 +39,7 @@ def net():
 def test_why_prints_the_path_of_traffic_that_passes(net):
     outcome = net.sh("node1", "pyovn why vm1 vm2 tcp/443")
     assert (outcome.status, outcome.err) == (0, "")
-    assert outcome.out.startswith("yes: vm1 reaches vm2\n")
+    assert outcome.out.startswith("yes: the configuration lets vm1 reach vm2\n")
     assert "vm1 on node1 → switch web → router r1 → switch db → vm2 on node2" in outcome.out
 
 
@@ -74,7 +74,7 @@ def test_unanswerable_question_gets_a_one_line_error(net, words, message):
 
 def test_why_accepts_the_name_of_a_load_balancer(net):
     net.must("node1", "ovn-nbctl --wait=hv lb-add shop 10.0.9.9:80 10.0.2.2:80 -- ls-lb-add web shop")
-    assert net.must("node1", "pyovn why vm1 shop tcp/80").startswith("yes: vm1 reaches 10.0.9.9")
+    assert net.must("node1", "pyovn why vm1 shop tcp/80").startswith("yes: the configuration lets vm1 reach 10.0.9.9")
 
     net.must("node1", "ovn-nbctl --wait=hv lb-add shop 10.0.9.8:80 10.0.2.2:80")
     refusal = net.sh("node1", "pyovn why vm1 shop tcp/80")

@@ -86,7 +86,9 @@ def test_check_refuses_a_change_that_gives_an_address_another_meaning(net, addre
 
 def test_vm_is_not_mistaken_for_another_tenants_vip(net):
     type_in(net, "ls-add tenant -- lb-add shop 10.0.2.2:80 10.0.2.3:80 -- ls-lb-add tenant shop")
-    assert net.must("node1", "pyovn why vm1 10.0.2.2 tcp/80").startswith("yes: vm1 reaches 10.0.2.2")
+    assert net.must("node1", "pyovn why vm1 10.0.2.2 tcp/80").startswith(
+        "yes: the configuration lets vm1 reach 10.0.2.2"
+    )
     assert check(net, "must 10.0.2.2 vm1").status == check(net, "must web 10.0.2.2").status == 0
 
 

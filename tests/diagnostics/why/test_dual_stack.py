@@ -50,7 +50,9 @@ def test_one_working_family_makes_a_yes_that_names_it(net, pair, blocked, workin
 
 
 def test_internet_reaches_the_ipv6_address_of_a_vm_without_a_floating_ip(net):
-    assert why(net, "internet vm1 tcp/22").out.startswith("yes: the internet reaches vm1, by IPv6 only\n")
+    assert why(net, "internet vm1 tcp/22").out.startswith(
+        "yes: the configuration lets the internet reach vm1, by IPv6 only\n"
+    )
     type_in(net, "acl-add web to-lport 1 'tcp.dst == 22' drop")
     assert why(net, "internet vm1 tcp/22").out.startswith("no: ACL to-lport 1")
 

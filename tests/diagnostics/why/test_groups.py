@@ -24,7 +24,7 @@ def table(net, words, kind="passes"):
 def test_reachable_pairs_are_listed_and_a_blocked_one_is_explained(net):
     type_in(net, ONLY_VM1)
     assert net.must("node1", "pyovn why --from any --to db tcp/5432").splitlines()[:6] == [
-        "yes: tcp/5432 passes from 1 of 3 endpoints in any to db",
+        "yes: the configuration lets tcp/5432 pass from 1 of 3 endpoints in any to db",
         "",
         "  passes   vm1                → vm2  tcp/5432",
         "  blocked  the internet, vm3  → vm2  tcp/5432",
@@ -77,7 +77,7 @@ def test_vip_with_a_missing_backend_is_reported_as_only_sometimes_reachable(net)
     )
     assert "not always: no port has the address 10.0.2.99" in net.must("node1", "pyovn why vm1 10.0.9.9 tcp/80")
     assert net.must("node1", "pyovn why vm1 10.0.9.9 tcp/80").startswith(
-        "yes: vm1 reaches 10.0.9.9, but only sometimes\n"
+        "yes: the configuration lets vm1 reach 10.0.9.9, but only sometimes\n"
     )
     assert "it passes only sometimes" in net.sh("node1", "echo must vm1 10.0.9.9 tcp/80 | pyovn check -").out
 

@@ -246,7 +246,8 @@ def test_text_has_the_transaction_its_rows_and_the_tested_undo(db):
     assert status == 1
     assert re.fullmatch(
         rf"no: .*\n\n  cause:   {name}  {when}  .*{NO_ROUTER} -- ls-add other\n"
-        r"  rows:    ~ Logical_Router r1  enabled=false \(was \[\]\)\n  before:  yes: vm1 reaches vm2\n"
+        r"  rows:    ~ Logical_Router r1  enabled=false \(was \[\]\)\n"
+        r"  before:  yes: the configuration lets vm1 reach vm2\n"
         rf"  fix:     pyovn undo --file={db.path} {name}\n  guess:   .* the other changes are not needed\n"
         r"  effect:  the traffic passes .* also reverts 1 other change.*\n"
         rf"  opens:   (.*\n)+  log:     {db.path} has 2 transactions since {when}; tested 2 states\n",

@@ -111,7 +111,8 @@ def test_answer_claims_no_loss_if_the_other_ecmp_route_is_unknown(lab):
     change(lab, "--ecmp lr-route-add r1 198.51.100.0/24 172.16.0.1")
     done = lab.sh("node1", "pyovn why a 198.51.100.9 tcp/80")
     assert (
-        done.out.startswith("yes: a reaches 198.51.100.9, at least sometimes\n") and "perhaps not always: " in done.out
+        done.out.startswith("yes: the configuration lets a reach 198.51.100.9, at least sometimes\n")
+        and "perhaps not always: " in done.out
     ), done.out
     assert "only sometimes" not in lab.sh("node1", "echo must a 198.51.100.9 tcp/80 | pyovn check -").out
 

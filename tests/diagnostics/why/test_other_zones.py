@@ -138,7 +138,7 @@ def test_must_line_is_unclear_if_one_backend_works_and_the_other_is_unknown(zone
 
 def test_answers_say_that_other_zones_are_not_examined(zones):
     assert why(zones, "vm1 10.0.9.5").startswith(
-        "yes: vm1 reaches 10.0.9.5, unless another availability zone drops it\n"
+        "yes: the configuration lets vm1 reach 10.0.9.5, unless another availability zone drops it\n"
     )
     assert all(
         "in another availability zone" in check(zones, f"must {ends}").out for ends in ("vm1 10.0.9.5", "10.0.9.5 vm1")

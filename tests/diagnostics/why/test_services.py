@@ -18,7 +18,7 @@ def dhcp(settings, port="vm1"):
 @pytest.mark.parametrize(
     ("commands", "service", "verdict"),
     [
-        (dhcp(LEASE), "dhcp", "yes: vm1 gets 10.0.1.2 by DHCP"),
+        (dhcp(LEASE), "dhcp", "yes: according to the configuration, vm1 gets 10.0.1.2 by DHCP"),
         ("", "dhcp", "no: vm1 has no DHCPv4 options"),
         (dhcp("cidr=10.0.1.0/24"), "dhcp", "no: a DHCP option for 10.0.1.0/24 is missing"),
         (dhcp("cidr=10.0.7.0/24"), "dhcp", "no: the DHCPv4 options of vm1 are for 10.0.7.0/24"),
@@ -40,13 +40,13 @@ def dhcp(settings, port="vm1"):
         ),
         ("", "dns", "unknown: OVN gives vm1 no DNS server"),
         (dhcp(LEASE), "dns", "no: OVN gives vm1 no DNS server"),
-        (dhcp(f"{LEASE} {SERVER}"), "dns", "yes: vm1 reaches 10.0.2.2, its DNS server"),
+        (dhcp(f"{LEASE} {SERVER}"), "dns", "yes: the configuration lets vm1 reach 10.0.2.2, its DNS server"),
         (
             f"{dhcp(f'{LEASE} {SERVER}')} -- acl-add db to-lport 5 udp drop",
             "dns",
             "no: for the DNS server 10.0.2.2, ACL",
         ),
-        ("set Logical_Switch_Port vm2 external_ids:name=dns", "dns", "yes: vm1 reaches"),
+        ("set Logical_Switch_Port vm2 external_ids:name=dns", "dns", "yes: the configuration lets vm1 reach"),
         ("", "metadata", "no: the switch of vm1 lacks a metadata port"),
         (f"{dhcp(LEASE)} -- {METADATA}", "metadata", "no: DHCP gives vm1 no route"),
         (f"{dhcp(f'{LEASE} {ROUTE}')} -- {METADATA}", "metadata", "no: meta has no interface on node1"),

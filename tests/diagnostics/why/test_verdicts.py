@@ -77,7 +77,7 @@ def test_working_traffic_in_an_unusual_configuration_is_reported_as_passing(net,
             "lb-add lb1 172.16.0.1:80 10.0.2.2:80 -- lr-lb-add r1 lb1",
             "internet vm2 tcp/80",
             0,
-            "reaches vm2@172.16.0.1\n",
+            "reach vm2@172.16.0.1\n",
         ),
         (
             "lr-route-add r1 1.1.1.1 10.0.1.3",

@@ -42,7 +42,7 @@ def three(tmp_path_factory):
 
 def test_path_continues_in_the_zone_of_a_remote_port(three, capsys):
     status, text = run(capsys, f"why --nb={three} shop_pod1 shop_pod2 tcp/80")
-    assert (status, text.splitlines()[0]) == (0, "yes: shop_pod1 reaches shop_pod2")
+    assert (status, text.splitlines()[0]) == (0, "yes: the configuration lets shop_pod1 reach shop_pod2")
     assert "switch transit → zone n2 → router cluster → switch n2 → shop_pod2" in text
 
 

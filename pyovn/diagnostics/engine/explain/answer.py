@@ -22,7 +22,13 @@ from pyovn.diagnostics.engine.explain.causes.deleted_ports import deleted_port, 
 from pyovn.diagnostics.engine.explain.causes.machines import duplicate_addresses
 from pyovn.diagnostics.engine.explain.causes.ordered import causes
 from pyovn.diagnostics.engine.explain.causes.owners import with_safe_fix
-from pyovn.diagnostics.engine.explain.depends import assumed_routes, depends, used_tunnels, used_uplinks
+from pyovn.diagnostics.engine.explain.depends import (
+    assumed_forwarder,
+    assumed_routes,
+    depends,
+    used_tunnels,
+    used_uplinks,
+)
 from pyovn.diagnostics.engine.explain.doubts import reasons_to_doubt
 from pyovn.diagnostics.engine.explain.guest_doubts import second_interfaces, sparing_hairpin
 from pyovn.diagnostics.engine.explain.leads import with_leads
@@ -161,11 +167,9 @@ def decide(question: Question) -> Answer:
 
 
 def _yes_for_one_family(working: Answer, working_family: str, failing: Answer, failing_family: str) -> Answer:
-    sentence = f"{working.sentence}, by {working_family}"
-    if failing.certain:
-        sentence += " only"
+    addition = f", by {working_family} only" if failing.certain else f", by {working_family}"
     note = f"by {failing_family}: {failing.sentence}"
-    return replace(working, sentence=sentence, notes=(*working.notes, note), is_for_one_family=True)
+    return replace(working.continued(addition), notes=(*working.notes, note), is_for_one_family=True)
 
 
 def _try_family(question: Question, *, ipv6: bool) -> Answer:
@@ -219,7 +223,7 @@ def _is_stopped_at(answer: Answer, goal: End) -> bool:
 def explain(question: Question) -> Answer:
     """Trace the packet and its reply, and explain the result."""
     _check_ends(question)
-    question = _with_entry(question)
+    question = with_entry(question)
 
     attempts = trace_paths(question)
     paths = []
@@ -242,7 +246,7 @@ def _check_ends(question: Question) -> None:
     check_compiled(question.network, (start, goal))
 
 
-def _with_entry(question: Question) -> Question:
+def with_entry(question: Question) -> Question:
     """The question with the port by which the packet enters OVN, and with the addresses that it has there."""
     network = question.network
     start, goal = as_ovn_sees(network, question.start, question.goal, question.traffic.port)
@@ -400,12 +404,12 @@ def _positive_answer(paths: list[Path]) -> Answer:
     exits = [leg.departed for attempt in working for leg in attempt.legs if leg.departed]
     leaves_zone = any(port.kind == "remote" for port in exits)
 
-    sentence = f"{question.start.name} reaches {question.goal.name}"
+    target = question.goal.name
     if question.there and plain_address(question.goal.name) not in ("", question.there.destination):
-        sentence += f" at {question.there.destination}"
-    sentence += _HOW_OFTEN[always]
+        target += f" at {question.there.destination}"
+    target += _HOW_OFTEN[always]
     if leaves_zone:
-        sentence += OTHER_ZONE
+        target += OTHER_ZONE
 
     failure_notes = []
     for failure in failures:
@@ -414,7 +418,9 @@ def _positive_answer(paths: list[Path]) -> Answer:
     hosts = {host for attempt in working for host in hosts_on_path(attempt)}
     answer = replace(
         _answer_with_path(question),
-        sentence=sentence,
+        sentence=f"{question.start.name} reaches {target}",
+        claim=f"the configuration lets {question.start.name} reach {target}",
+        forwarder=assumed_forwarder(question),
         notes=_distinct([*failure_notes, *notes(question)]),
         always=always,
         leaves_zone=leaves_zone,

@@ -16,7 +16,9 @@ from pyovn.diagnostics.engine.explain.path import host_name
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.explain.segments import crossings
 from pyovn.diagnostics.model.database.ports import LogicalPort
-from pyovn.diagnostics.model.network.words import place
+from pyovn.diagnostics.model.network.addresses import text_of
+from pyovn.diagnostics.model.network.view import MACHINES
+from pyovn.diagnostics.model.network.words import called, place
 from pyovn.diagnostics.model.outside.facts import FactKind, missing_routes
 from pyovn.diagnostics.model.outside.gateway_bridge import node_of
 from pyovn.northd.pipeline import Stage
@@ -54,6 +56,36 @@ def depends(question: Question) -> Iterator[str]:
             f"the tunnel {' – '.join(names)}, which needs an MTU of {mtu + overhead(question, max(pair))} if "
             f"the VMs use {mtu}"
         )
+
+
+def assumed_forwarder(question: Question) -> str:
+    """The machine to which OVN hands the packets although it is not their target, unless it is known to forward them.
+
+    That is a VM, or a next hop that a routing policy has chosen. The usual router of a physical network does not count.
+    """
+    for leg in question.legs:
+        exit_port = leg.departed
+        if exit_port is None:
+            continue
+        is_assumed = any(fact.kind is FactKind.MACHINE and not fact.is_known for fact in leg.facts)
+        if exit_port.kind in MACHINES and is_assumed and exit_port not in (question.start.port, question.goal.port):
+            return called(exit_port)
+        if exit_port.kind == "localnet" and (next_hop := _rerouted_to(question, leg)):
+            return next_hop
+    return ""
+
+
+def _rerouted_to(question: Question, leg: Leg) -> str:
+    """The next hop that the last router has chosen by a policy; empty if it has followed a route."""
+    routers = [step for step in leg.tables if step.datapath.is_router]
+    own = [step for step in routers if step.datapath is routers[-1].datapath]
+    hints = (step.hint for step in own if step.stage is Stage.LR_IN_POLICY)
+    policies = (question.northbound.hinted(nb.LogicalRouterPolicy, hint) for hint in hints)
+    if not any(row and row.action == "reroute" for row in policies):
+        return ""
+    resolving = [step for step in own if step.stage is Stage.LR_IN_ARP_RESOLVE]
+    next_hop = text_of(resolving[-1].next_hop(ipv6=question.ipv6), ipv6=question.ipv6) if resolving else ""
+    return "" if next_hop == leg.seen_destination else next_hop
 
 
 def assumed_routes(question: Question) -> Iterator[str]:

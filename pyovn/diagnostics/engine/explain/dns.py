@@ -117,7 +117,7 @@ def _by_ovn(question: Question, to_server: Answer, sentence: str) -> Answer:
 
 def _about_server(answer: Answer) -> Answer:
     if answer.reached:
-        return replace(answer, sentence=f"{answer.sentence}, its DNS server")
+        return answer.continued(", its DNS server")
     return replace(answer, sentence=f"for the DNS server {answer.destination}, {answer.sentence}")
 
 

@@ -6,7 +6,7 @@ from enum import Enum
 
 from pyovn.catalogue.fault import Fault, Row
 from pyovn.catalogue.fix import Fix, blanks_of, guesses_of, is_certain, is_testable
-from pyovn.core.value import Value
+from pyovn.core.value import Value, replace
 from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
 
 NOT_ALWAYS = "not always: "
@@ -184,6 +184,20 @@ class Answer(Value, frozen=True):
     """With `--probe`, the packets that were sent and their outcome."""
     fork_doubt: str = ""
     """The first doubt that a fork of OVN would have compiled other flows. Not in the JSON output."""
+    claim: str = ""
+    """For a *yes*, the sentence as a statement about the configuration. Not in the JSON output."""
+    forwarder: str = ""
+    """For a *yes*, the machine that is only assumed to forward the packets. Not in the JSON output."""
+    doubt: str = ""
+    """The most specific reason why the answer is *unknown*, although the databases let the traffic pass. Not in the
+    JSON output, whose notes have it.
+    """
+    is_observed: bool = False
+    """Whether a real packet has got its reply. Not in the JSON output."""
+
+    def continued(self, text: str) -> Answer:
+        """The *yes* with an addition to its sentence."""
+        return replace(self, sentence=self.sentence + text, claim=self.claim and self.claim + text)
 
     @property
     def reached(self) -> bool:

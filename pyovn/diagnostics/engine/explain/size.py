@@ -22,12 +22,20 @@ def with_size(question: Question, answer: Answer, size: int) -> Answer:
     """The answer for IP packets of `size` bytes that must not be fragmented."""
     if not answer.reached:
         return answer
+    question = _with_receiver(question, answer)
     limits = [*_of_machines(question, size), *_of_routers(question, answer, size), *_of_tunnels(question, answer, size)]
-    sentence = f"{answer.sentence}, with packets of {size} bytes"
-    answer = judged(replace(answer, sentence=sentence, passes=""), limits)
+    answer = judged(replace(answer.continued(f", with packets of {size} bytes"), passes=""), limits)
     if not answer.reached:
         return replace(answer, depends=(), advice=("send smaller packets, or raise that MTU",))
     return replace(answer, depends=(*answer.depends, *_assumptions(question, answer, size)))
+
+
+def _with_receiver(question: Question, answer: Answer) -> Question:
+    """The question with the port that a floating IP or a VIP leads to."""
+    if question.goal.port or len(answer.way) < 2 or answer.way[-1].kind != "port":
+        return question
+    receiver = question.network.port(answer.way[-2].outport)
+    return replace(question, goal=question.goal._replace(port=receiver))
 
 
 def _of_machines(question: Question, size: int) -> Iterator[Fault]:

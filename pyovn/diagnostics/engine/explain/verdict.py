@@ -64,9 +64,12 @@ def judged(answer: Answer, evidence: Iterable[Fault]) -> Answer:
     notes = list[str]()
     missing = list(answer.missing)
     fork_doubt = answer.fork_doubt
+    doubt = answer.doubt
     for item in evidence:
         previous_verdict = verdict
         verdict = verdict_after([item], verdict)
+        if verdict is UNCONFIRMED and previous_verdict is not UNCONFIRMED:
+            doubt = item.sentence
         if verdict is previous_verdict or verdict is UNCONFIRMED:
             notes.append(item.sentence)
         else:
@@ -79,7 +82,7 @@ def judged(answer: Answer, evidence: Iterable[Fault]) -> Answer:
         if item.is_about_fork and not fork_doubt:
             fork_doubt = item.sentence
 
-    answer = replace(answer, verdict=verdict, missing=tuple(dict.fromkeys(missing)), fork_doubt=fork_doubt)
+    answer = replace(answer, verdict=verdict, missing=tuple(dict.fromkeys(missing)), fork_doubt=fork_doubt, doubt=doubt)
     if deciding is None:
         return replace(answer, notes=tuple(dict.fromkeys([*answer.notes, *notes])))
 
@@ -87,6 +90,7 @@ def judged(answer: Answer, evidence: Iterable[Fault]) -> Answer:
     # A fix is of no use for packets that the evidence does not even show to be lost.
     remedy = deciding.remedy if deciding.fate in (Fate.LOST, Fate.PERHAPS_LOST) else ()
     answer = replace(answer, sentence=deciding.sentence, row=deciding.row, remedy=remedy, notes=tuple(other_notes))
+    answer = replace(answer, claim="", forwarder="")
     # These fields described the fix of the overturned answer.
     return replace(answer, owner=(), advice=(), effect="", opens=(), closes=(), changes=(), suggestion=None, leads=None)
 

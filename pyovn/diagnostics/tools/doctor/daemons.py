@@ -144,6 +144,11 @@ def _daemon_faults(node: Node) -> Iterator[Fault]:
     def connection_status() -> str:
         return node.system.ask("ovn-controller", "connection-status").strip()
 
+    if not HostIds.ovn_remote(node.settings):
+        fix = setting_fix("", HostIds.ovn_remote, Blank("REMOTE"), advice="the southbound database, as on other hosts")
+        evidence = "the Open_vSwitch row has no external_ids:ovn-remote"
+        yield host_fault("ovn-controller has no southbound database, because ovn-remote is not set", evidence, fix)
+        return
     try:
         status = node.settled(connection_status, lambda status: status == "connected", RECONNECTION_S)
     except CannotCheck as error:

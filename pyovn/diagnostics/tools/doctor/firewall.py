@@ -1,4 +1,4 @@
-"""Finds the nftables or iptables chain that drops a tunnel's packets on this host.
+"""Finds the nftables or iptables chain that drops a packet on this host.
 
 A rule that cannot be evaluated ends the search in its chain, so a chain is named only if it certainly drops the
 packets.
@@ -13,7 +13,7 @@ from contextlib import suppress
 from ipaddress import ip_address, ip_network
 from typing import Any, NamedTuple
 
-from pyovn.catalogue.fix import Fix, command
+from pyovn.catalogue.fix import Fix, chained, command
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 
@@ -22,24 +22,58 @@ ACCEPT = "accept"
 DROP = "drop"
 RETURN = "return"
 UNKNOWN = "unknown"
-_HOOKS = {False: ("ingress", "prerouting", "input"), True: ("output", "postrouting", "egress")}
-"""The hooks that an incoming (False) or outgoing (True) packet passes."""
+_HOOKS = {
+    "INPUT": ("ingress", "prerouting", "input"),
+    "FORWARD": ("ingress", "prerouting", "forward", "postrouting"),
+    "OUTPUT": ("output", "postrouting", "egress"),
+}
+"""The hooks that a packet passes, by its chain in iptables."""
+_PROTOCOLS = {"icmp": 1, "tcp": 6, "udp": 17, "ipv6-icmp": 58, "sctp": 132}
 _WITHOUT_EFFECT = ("counter", "log", "comment", "notrack", "mangle")
+_OTHERS = "for each other host too"
 _IPTABLES_TABLES = ("filter", "raw", "mangle", "nat", "security")
 
 
 class Datagram(NamedTuple):
-    """The first UDP packet of a flow."""
+    """The first packet of a flow, or the reply to it."""
 
     source: str
     destination: str
     port: int
+    """The destination port; 0 for a ping."""
     device: str
     is_outgoing: bool
+    protocol: str = "udp"
+    is_reply: bool = False
+    forwarded_to: str = ""
+    """The device by which an incoming packet leaves again."""
 
     @property
     def family(self) -> str:
         return "ip6" if ":" in self.source else "ip"
+
+    @property
+    def chain(self) -> str:
+        if self.forwarded_to:
+            return "FORWARD"
+        return "OUTPUT" if self.is_outgoing else "INPUT"
+
+    @property
+    def devices(self) -> tuple[str, str]:
+        """The devices by which it arrives and leaves. Each may be empty."""
+        return ("", self.device) if self.is_outgoing else (self.device, self.forwarded_to)
+
+    @property
+    def state(self) -> str:
+        return "established" if self.is_reply else "new"
+
+    @property
+    def traffic(self) -> str:
+        return f"{self.protocol.upper()} port {self.port}" if self.port else "pings"
+
+    @property
+    def echo_type(self) -> str:
+        return "echo-reply" if self.is_reply else "echo-request"
 
 
 class Block(NamedTuple):
@@ -70,7 +104,7 @@ def blocking_chain(node: Node, datagram: Datagram) -> Block | None:
 def in_nftables(ruleset: Sequence[Mapping[str, Any]], datagram: Datagram) -> Block | None:
     """Examine the objects of `nft -j list ruleset`."""
     chains = [each["chain"] for each in ruleset if "chain" in each]
-    for hook in _HOOKS[datagram.is_outgoing]:
+    for hook in _HOOKS[datagram.chain]:
         for chain in sorted(
             (each for each in chains if each.get("hook") == hook), key=lambda each: each.get("prio", 0)
         ):
@@ -96,15 +130,36 @@ def _nft_block(chain: Mapping[str, Any], datagram: Datagram) -> Block:
     table = chain["table"]
     name = chain["name"]
     title = f"the chain {name} of the nftables table {family} {table}"
-    if table == "firewalld":
+    if table == "firewalld" and datagram.port and not datagram.forwarded_to:
         advice = "again with --permanent, and with --zone if the device is not in the default zone"
-        return Block(title, command("firewall-cmd", f"--add-port={datagram.port}/udp", advice=advice))
+        return Block(title, command("firewall-cmd", f"--add-port={datagram.port}/{datagram.protocol}", advice=advice))
     if family != "inet" and table in _IPTABLES_TABLES and name.isupper():
         return _iptables_block("ip6tables" if family == "ip6" else "iptables", table, name, datagram)
-    side, peer = ("daddr", datagram.destination) if datagram.is_outgoing else ("saddr", datagram.source)
-    rule = datagram.family, side, peer, "udp", "dport", datagram.port, "accept"
-    advice = "for each other host too, and in the file from which the table is loaded"
-    return Block(title, command("nft", "insert", "rule", family, table, name, *rule, advice=advice))
+    fixes = []
+    for source, destination, port in _accepted(datagram):
+        rule: list[object] = []
+        if source:
+            rule += datagram.family, "saddr", source
+        if destination:
+            rule += datagram.family, "daddr", destination
+        rule += (datagram.protocol, *port) if port else ("meta", "l4proto", datagram.protocol)
+        fixes.append(command("nft", "insert", "rule", family, table, name, *rule, "accept"))
+    return Block(title, chained(*fixes, advice=f"{_OTHERS}, and in the file from which the table is loaded"))
+
+
+def _accepted(datagram: Datagram) -> Iterator[tuple[str, str, tuple[str, int] | None]]:
+    """The source, the destination and the port of each rule that a datagram needs. This host's own address is left
+    out.
+    """
+    has_service = datagram.port and not datagram.is_reply
+    port = ("dport", datagram.port) if has_service else None
+    if datagram.forwarded_to:
+        yield datagram.source, datagram.destination, port
+        yield datagram.destination, datagram.source, ("sport", datagram.port) if has_service else None
+    elif datagram.is_outgoing:
+        yield "", datagram.destination, port
+    else:
+        yield datagram.source, "", port
 
 
 class NftTable:
@@ -188,15 +243,15 @@ class NftTable:
             raise Unreadable
         if header := field.get("payload"):
             return self._header_value(header.get("protocol"), header.get("field"))
-        own, other = ("oif", "iif") if datagram.is_outgoing else ("iif", "oif")
+        arrival, departure = datagram.devices
         meta = {
-            "l4proto": "udp",
+            "l4proto": datagram.protocol,
             "nfproto": "ipv6" if datagram.family == "ip6" else "ipv4",
             "protocol": datagram.family,
             "pkttype": "host",
         }
-        meta |= {own: datagram.device, f"{own}name": datagram.device, other: "", f"{other}name": ""}
-        known = {"meta": meta, "ct": {"state": "new", "status": ""}}
+        meta |= {"iif": arrival, "iifname": arrival, "oif": departure, "oifname": departure}
+        known = {"meta": meta, "ct": {"state": datagram.state, "status": ""}}
         for kind, values in known.items():
             if kind in field and field[kind].get("key") in values:
                 return values[field[kind]["key"]]
@@ -204,12 +259,16 @@ class NftTable:
 
     def _header_value(self, protocol: str | None, name: str | None) -> str | int | None:
         datagram = self._datagram
-        if protocol in ("udp", "th") and name == "dport":
+        own = "icmpv6" if datagram.protocol == "ipv6-icmp" else datagram.protocol
+        if protocol in (own, "th") and name == "dport" and datagram.port:
             return datagram.port
-        addresses = {"saddr": datagram.source, "daddr": datagram.destination, "protocol": "udp", "nexthdr": "udp"}
+        if protocol == own and name == "type":
+            return datagram.echo_type
+        addresses = {"saddr": datagram.source, "daddr": datagram.destination}
+        addresses |= dict.fromkeys(("protocol", "nexthdr"), datagram.protocol)
         if protocol == datagram.family and name in addresses:
             return addresses[name]
-        if protocol in (None, "udp", "th", "ether", "vlan", datagram.family):
+        if protocol in (None, own, "th", "ether", "vlan", datagram.family):
             raise Unreadable
         return None
 
@@ -222,7 +281,7 @@ class NftTable:
             return self._contains(list(self._elements(wanted)), value)
         if isinstance(wanted, str) and wanted.endswith("*"):
             return str(value).startswith(wanted[:-1])
-        return bool(wanted == value or (wanted, value) == (17, "udp"))
+        return wanted in (value, _PROTOCOLS.get(str(value)))
 
     def _is_in_object(self, wanted: Mapping[str, Any], value: str | int) -> bool:
         if "set" in wanted:
@@ -246,7 +305,7 @@ def in_iptables(saved: str, program: str, datagram: Datagram) -> Block | None:
     """Examine the table `filter` in the output of `iptables-save`."""
     table = saved.partition("*filter\n")[2].partition("\nCOMMIT")[0]
     lines = [shlex.split(line) for line in table.splitlines() if line.startswith(("-A ", ":"))]
-    chain = "OUTPUT" if datagram.is_outgoing else "INPUT"
+    chain = datagram.chain
     verdict = _iptables_verdict(lines, chain, datagram, 0)
     drops_by_default = any(words[:2] == [f":{chain}", "DROP"] for words in lines)
     if verdict == DROP or (verdict == RETURN and drops_by_default):
@@ -255,9 +314,18 @@ def in_iptables(saved: str, program: str, datagram: Datagram) -> Block | None:
 
 
 def _iptables_block(program: str, table: str, chain: str, datagram: Datagram) -> Block:
-    peer = ("-d", datagram.destination) if datagram.is_outgoing else ("-s", datagram.source)
-    rule = *peer, "-p", "udp", "--dport", datagram.port, "-j", "ACCEPT"
-    fix = command(program, "-t", table, "-I", chain, *rule, advice="for each other host too, and in the saved rules")
+    fixes = []
+    for source, destination, port in _accepted(datagram):
+        rule: list[object] = []
+        if source:
+            rule += "-s", source
+        if destination:
+            rule += "-d", destination
+        rule += "-p", datagram.protocol
+        if port:
+            rule += f"--{port[0]}", port[1]
+        fixes.append(command(program, "-t", table, "-I", chain, *rule, "-j", "ACCEPT"))
+    fix = chained(*fixes, advice=f"{_OTHERS}, and in the saved rules")
     return Block(f"the chain {chain} of the {program} table {table}", fix)
 
 
@@ -296,16 +364,17 @@ def _iptables_match(name: str, value: str, datagram: Datagram) -> bool | None:
     if name in ("-j", "-g", "-m", "--comment", "--reject-with"):
         return True
     if name == "-p":
-        return value in ("udp", "17", "all")
+        return value in (datagram.protocol, str(_PROTOCOLS[datagram.protocol]), "all")
     if name in ("-s", "-d"):
         return ip_address(datagram.source if name == "-s" else datagram.destination) in ip_network(value, strict=False)
     if name in ("-i", "-o"):
-        return datagram.device.startswith(value[:-1]) if value.endswith("+") else datagram.device == value
+        device = datagram.devices[name == "-o"]
+        return device.startswith(value[:-1]) if value.endswith("+") else device == value
     if name in ("--dport", "--dports"):
         ranges = (each.split(":") for each in value.split(","))
         return any(int(ends[0]) <= datagram.port <= int(ends[-1]) for ends in ranges)
     if name in ("--state", "--ctstate"):
-        return "NEW" in value.split(",")
+        return datagram.state.upper() in value.split(",")
     if name == "--dst-type":
-        return ("UNICAST" if datagram.is_outgoing else "LOCAL") in value.split(",")
+        return ("LOCAL" if datagram.chain == "INPUT" else "UNICAST") in value.split(",")
     return None

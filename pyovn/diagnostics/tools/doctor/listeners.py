@@ -116,7 +116,7 @@ def _local_names(node: Node) -> set[str]:
     A chassis in another container is recognized by its tunnel endpoint.
     """
     own = {HostIds.system_id(node.settings)} if node.is_host else set()
-    addresses = {info["local"] for device in node.devices.values() for info in device["addr_info"]}
+    addresses = {each.ip for each in node.addresses}
 
     def is_local(row: Host) -> bool:
         return row.name in own or any(address in addresses or is_loopback(address) for address in row.ips)

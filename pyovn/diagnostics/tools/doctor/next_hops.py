@@ -1,14 +1,10 @@
-"""Finds the machines on physical networks through which this host's routers and VMs send, and checks the host itself if
-it is one.
-"""
+"""Finds the machines on physical networks through which this host's routers and VMs send."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import command
 from pyovn.diagnostics.model.network.addresses import PortAddress, address_towards, addresses_in, parse_address, text_of
 from pyovn.diagnostics.tools.doctor.guests import offered_routers
 from pyovn.diagnostics.tools.doctor.node import Node
@@ -84,24 +80,3 @@ def _outside(node: Node, hops: set[str], localnets: list[sb.PortBinding]) -> lis
     inside = {str(address) for row in (*ports, *routers) for address in addresses_in(row.mac)}
     addresses = map(parse_address, sorted(hops - inside))
     return [address for address in addresses if address and address.ip]
-
-
-def forwarding_fault(node: Node, next_hop: str, host: str) -> Fault | None:
-    """The fault if this host, whose name is `host`, has the address of a next hop and does not forward the packets that
-    it gets there.
-    """
-    for name, device in node.devices.items():
-        if all(info["local"] != next_hop for info in device.get("addr_info", ())):
-            continue
-        # IPv6 forwards either on all devices or on none.
-        path = "net/ipv6/conf/all/forwarding" if ":" in next_hop else f"net/ipv4/conf/{name}/forwarding"
-        if node.system.read(f"/proc/sys/{path}").strip() != "0":
-            continue
-        setting = "net.ipv6.conf.all.forwarding" if ":" in next_hop else "net.ipv4.ip_forward"
-        if ":" not in next_hop and node.system.read("/proc/sys/net/ipv4/ip_forward").strip() != "0":
-            setting = path
-        advice = "this makes the host a router between its networks, so check its firewall; keep it in /etc/sysctl.d"
-        fix = command("sysctl", "-w", f"{setting}=1", advice=advice)
-        problem = f"{host} is the next hop {next_hop}, but does not forward packets"
-        return Fault(problem, evidence=f"{name} has that address, and {setting} is 0", remedy=(fix,))
-    return None

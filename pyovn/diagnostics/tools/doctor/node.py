@@ -19,6 +19,7 @@ from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
 from pyovn.diagnostics.model.database.fetch import Fetch, typed
 from pyovn.diagnostics.model.database.rows import FetchedRows
 from pyovn.diagnostics.model.database.sessions import Sessions
+from pyovn.diagnostics.tools.doctor.local_addresses import LocalAddress, addresses_of
 from pyovn.diagnostics.tools.doctor.system import THIS_HOST, CannotCheck, Device, IpObject, Refused, System
 from pyovn.logical.hosts import listed
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, parse_cluster_status
@@ -149,14 +150,19 @@ class Node:
 
     @cached_property
     def is_host(self) -> bool:
-        """Whether the local Open vSwitch is configured for OVN (`ovn-remote`).
+        """Whether the local Open vSwitch is configured for OVN (`ovn-remote`), or has an `ovn-controller`.
 
         Assumed to be true if its database does not answer.
         """
         try:
-            return self.has_switch and bool(HostIds.ovn_remote(self.settings))
+            return self.has_switch and (bool(HostIds.ovn_remote(self.settings)) or self._has_idle_controller())
         except CannotCheck:
             return True
+
+    def _has_idle_controller(self) -> bool:
+        """Whether `ovn-controller` runs, and should have work. Packages start it on a central node too."""
+        should_work = not self.system.exists(self.remotes[NORTHBOUND].removeprefix("unix:")) or bool(self.plugged)
+        return should_work and bool(self.reply("ovn-controller", "version"))
 
     @cached_property
     def has_northbound_server(self) -> bool:
@@ -379,11 +385,9 @@ class Node:
             return self.remotes[database]
         if given := self._options.get("sb"):
             return given
-        return (
-            HostIds.ovn_remote(self.settings)
-            if self.is_host and not self.has_northbound_server
-            else self._default_southbound
-        )
+        is_remote = self.is_host and not self.has_northbound_server
+        own = HostIds.ovn_remote(self.settings) if is_remote else ""
+        return own or self._default_southbound
 
     def rows(self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()) -> list[T]:
         """All rows of a table, or those that have one of the values in `column`."""
@@ -559,6 +563,11 @@ class Node:
         if self._is_outside_switch_namespace:
             raise CannotCheck("ovs-vswitchd runs in another network namespace; run pyovn doctor there")
         return {row["ifname"]: row for row in json.loads(self.system.run("ip", "-j", "address"))}
+
+    @cached_property
+    def addresses(self) -> list[LocalAddress]:
+        """All IP addresses of this machine."""
+        return list(addresses_of(self.devices))
 
     @cached_property
     def _is_outside_switch_namespace(self) -> bool:

@@ -88,7 +88,9 @@ class LocalFault(NamedTuple):
     peer: str = ""
     """The host at the other end, if the finding concerns one tunnel."""
     plugged: Collection[str] = ()
-    """The logical ports whose interfaces are on the host. A path does not show the host of an unbound port."""
+    """The names of the host's VM interfaces and of their logical ports. A path does not show the host of an
+    unbound port.
+    """
 
 
 def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
@@ -116,12 +118,12 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
     subports = dict[str, list[str]]()
     with suppress(CannotCheck):
         host = _host_name(node, has_wrong_endpoint=bool(endpoints.findings))
+        plugged = {*node.plugged, *(row.name for row in node.plugged.values())}
         for check in CHECKS:
             result = report.result_of(check.name, parts.get(check) or report.CHECKS[check.name].test, node)
             findings = [*result.findings, *result.notes] if check.has_relevant_notes else result.findings
             faults += (
-                LocalFault(host, check, each, peer=_host_with(node, each.peer), plugged=node.plugged)
-                for each in findings
+                LocalFault(host, check, each, peer=_host_with(node, each.peer), plugged=plugged) for each in findings
             )
         subports = _subports(node, {fault.finding.port for fault in faults if fault.finding.port})
     for fault in faults:
@@ -161,7 +163,7 @@ def _host_name(node: Node, *, has_wrong_endpoint: bool) -> str:
 
 
 def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
-    """Add a note to an answer of `pyovn why` for each local fault on the packet's path.
+    """Add each local fault on the packet's path to an answer of `pyovn why`. A cause takes the first line.
 
     Any host fault turns a *yes* into *unknown*. A fault of a check that `misleads` also turns a *no* into *unknown*.
     """
@@ -175,11 +177,22 @@ def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
     # Without ovn-northd, the hosts still forward as the southbound database says.
     notes = (f"{fault.finding.sentence}: {labelled(fault.finding.fix)}" for fault in relevant if not fault.host)
     on_host = sorted((fault for fault in relevant if fault.host), key=lambda fault: fault.finding.is_symptom)
-    found = judged(replace(answer, notes=(*answer.notes, *notes)), _as_evidence(on_host))
-    if on_host and (answer.reached or _is_tunnel_down(answer) or _is_unclaimed(answer, on_host[0])):
-        # The databases show at most that this host is silent, and its own checks show why.
-        return replace(found, row=Row("Chassis", on_host[0].host, ""), remedy=on_host[0].finding.remedy, leads=None)
-    return found
+    evidence = list(_as_evidence(on_host))
+    answer = replace(answer, notes=(*answer.notes, *notes))
+    if not on_host or not (answer.reached or _is_tunnel_down(answer) or _is_unclaimed(answer, on_host[0])):
+        return judged(answer, evidence)
+
+    # The databases show at most that this host is silent, and its own checks show why.
+    cause = on_host[0]
+    sentence = f"on {cause.host}, {cause.finding.sentence}"
+    found = judged(answer, [replace(evidence[0], sentence=sentence), *evidence[1:]])
+    found = replace(found, row=Row("Chassis", cause.host, ""), remedy=cause.finding.remedy, leads=None, passes="")
+    if found.reached:
+        return replace(found, doubt=sentence)
+    other_notes = [note for note in found.notes if note != sentence]
+    if found.sentence != sentence:
+        other_notes.insert(0, f"as a result, {found.sentence}")
+    return replace(found, sentence=sentence, notes=tuple(other_notes))
 
 
 def _is_tunnel_down(answer: Answer) -> bool:
@@ -192,7 +205,8 @@ def _is_unclaimed(answer: Answer, fault: LocalFault) -> bool:
     """Whether an answer blames a port that this host has plugged, and has not bound because of a fault of the whole
     host.
     """
-    is_unbound = answer.row is not None and answer.row.column in ("up", "options") and answer.row.name in fault.plugged
+    row = answer.row
+    is_unbound = row is not None and row.column in ("up", "options", "external_ids") and row.name in fault.plugged
     return is_unbound and fault.check.explains_no and not fault.finding.port
 
 

@@ -12,7 +12,7 @@ from pyovn.core.listing import counted, some_of
 from pyovn.core.management import COMPARE_FLOWS, COMPARISON_S, FLOW_DIFFERENCES
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.reach.walk import RESIDENT
-from pyovn.diagnostics.model.network.addresses import addresses_in, parse_address
+from pyovn.diagnostics.model.network.addresses import PortAddress, addresses_in, parse_address
 from pyovn.diagnostics.model.network.words import command, nearest, vsctl
 from pyovn.diagnostics.tools.doctor import next_hops
 from pyovn.diagnostics.tools.doctor.findings import (
@@ -21,6 +21,8 @@ from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
     host_note,
 )
+from pyovn.diagnostics.tools.doctor.host_stack import forwarding_fault
+from pyovn.diagnostics.tools.doctor.local_addresses import LocalAddress
 from pyovn.diagnostics.tools.doctor.node import CONTROLLER_PROTOCOL, Node
 from pyovn.diagnostics.tools.doctor.routing import bridged_redirects, floating_ips, routed_switches
 from pyovn.diagnostics.tools.doctor.services import restart
@@ -83,7 +85,7 @@ def bridge_vlan(node: Node, bridge: str, localnet: sb.PortBinding) -> int:
 
 
 def has_address(node: Node, bridge: str) -> bool:
-    return any(info["scope"] == "global" for info in node.devices.get(bridge, {}).get("addr_info", ()))
+    return any(each.device == bridge and each.is_global for each in node.addresses)
 
 
 def uplinks(node: Node, *, with_underlay: bool = True) -> Iterator[Fault]:
@@ -94,6 +96,7 @@ def uplinks(node: Node, *, with_underlay: bool = True) -> Iterator[Fault]:
     """
     yield from _missing_uplinks(node)
     yield from _not_forwarding(node)
+    yield from shared_addresses(node)
     if with_underlay:
         yield from _addresses_on_uplinks(node)
         yield from down_underlay(node, skipped=mapped_bridges(node).values())
@@ -105,9 +108,53 @@ def _not_forwarding(node: Node) -> Iterator[Fault]:
     if not any(has_address(node, bridge) for bridge in mapped_bridges(node).values()):
         return
     of_routers = (hop for port, localnets in node.gateway_ports for hop in next_hops.of_router(node, port, localnets))
-    for address in sorted({str(hop.address) for hop in (*of_routers, *next_hops.of_vms(node))}):
-        if fault := next_hops.forwarding_fault(node, address, THIS_HOST):
+    hops = {str(hop.address) for hop in (*of_routers, *next_hops.of_vms(node))}
+    for own in node.addresses:
+        if own.ip in hops and (fault := forwarding_fault(node, THIS_HOST, own.device, ipv6=own.ipv6)):
             yield from_probe(fault)
+
+
+def shared_addresses(node: Node) -> Iterator[Fault]:
+    """The faults of addresses that both this host and a logical port have on one physical network.
+
+    With the same MAC address, flows can divide the packets between them, as those of ovn-kubernetes do.
+    """
+    for network, bridge in mapped_bridges(node).items():
+        devices = {row.name for row in node.bridges.get(bridge, ())}
+        own = [each for each in node.addresses if each.device in devices and each.is_global]
+        if not own:
+            continue
+        localnets = [row for rows in node.localnets.values() for row in rows if network_of(row) == network]
+        for localnet in localnets:
+            vlan = bridge_vlan(node, bridge, localnet)
+            in_vlan = {each.ip: each for each in own if (node.port_of[each.device].tag or 0) == vlan}
+            if not in_vlan:
+                continue
+            for port, address in _logical_addresses(node, localnet.datapath):
+                local = in_vlan.get(str(address))
+                if local and local.mac != address.mac:
+                    yield _shared_address(local, port, address.mac, network)
+
+
+def _logical_addresses(node: Node, switch: str) -> Iterator[tuple[str, PortAddress]]:
+    """The addresses for which the routers and the running VMs of a switch answer, each with the name of its port."""
+    ports = node.ports_on([switch])
+    routers = node.bindings("logical_port", filter(None, (PortOptions.peer(row.options) for row in ports)))
+    seen = set()
+    for row in (*routers, *(row for row in ports if row.type or row.chassis)):
+        entries = tuple(RESIDENT.sub("", text) for text in (*row.mac, *row.nat_addresses))
+        for address in addresses_in(entries):
+            if address.ip not in seen and row.type not in ("external", "virtual"):
+                seen.add(address.ip)
+                yield row.logical_port, address
+
+
+def _shared_address(local: LocalAddress, port: str, mac: int, network: str) -> Fault:
+    sentence = f"the device {local.device} has the address {local.ip} of {port}, so they take each other's packets"
+    evidence = f"{format_mac(local.mac)} and {format_mac(mac)} both answer for it on the physical network {network}"
+    advice = f"if the host is reachable without it, and also in its configuration; or give {port} another address"
+    fix = command("ip", "address", "del", local.with_length, "dev", local.device, advice=advice)
+    return replace(host_fault(sentence, evidence, fix), network=network)
 
 
 def _addresses_on_uplinks(node: Node) -> Iterator[Fault]:
@@ -120,36 +167,25 @@ def _addresses_on_uplinks(node: Node) -> Iterator[Fault]:
     }
     mapped = {bridge for bridge in mapped_bridges(node).values() if bridge in node.bridges}
     for bridge in sorted(mapped - in_userspace):
-        on_bridge = _global_addresses(node, bridge)
-        for row in uplinks_of(node, bridge):
-            for address in (each for each in _global_addresses(node, row.name) if each not in on_bridge):
-                problem = (
-                    f"the address {address} is on {row.name}, which is an uplink of the bridge {bridge}, so it "
-                    "is unreachable"
-                )
-                evidence = (
-                    f"the switch takes all frames of {row.name}; only the device {bridge} passes them to this host"
-                )
-                further = (
-                    command("ip", "address", "add", address, "dev", bridge),
-                    command("ip", "link", "set", bridge, "up"),
-                )
-                advice = f"then add the routes of {row.name} to {bridge}, and change the host's network configuration"
-                yield host_fault(
-                    problem,
-                    evidence,
-                    chained(command("ip", "address", "del", address, "dev", row.name), *further, advice=advice),
-                )
+        cards = {row.name for row in uplinks_of(node, bridge)}
+        on_bridge = {each.ip for each in node.addresses if each.device == bridge}
+        for own in node.addresses:
+            if own.device in cards and own.is_global and not own.is_automatic:
+                yield _address_on_uplink(own, bridge, is_on_bridge=own.ip in on_bridge)
 
 
-def _global_addresses(node: Node, device: str) -> list[str]:
-    """A device's addresses with their prefix lengths, without those that it has configured by itself from router
-    advertisements.
-    """
-    infos = (info for info in node.devices.get(device, {}).get("addr_info", ()) if info["scope"] == "global")
-    return [
-        f"{info['local']}/{info['prefixlen']}" for info in infos if not (":" in info["local"] and info.get("dynamic"))
-    ]
+def _address_on_uplink(own: LocalAddress, bridge: str, *, is_on_bridge: bool) -> Fault:
+    card = own.device
+    steps = [command("ip", "address", "del", own.with_length, "dev", card)]
+    result = "the host may send by that card, and gets no replies there"
+    if not is_on_bridge:
+        result = "it is unreachable"
+        steps.append(command("ip", "address", "add", own.with_length, "dev", bridge))
+        steps.append(command("ip", "link", "set", bridge, "up"))
+    problem = f"the address {own.with_length} is on {card}, which is an uplink of the bridge {bridge}, so {result}"
+    evidence = f"the switch takes all frames of {card}; only the device {bridge} passes them to this host"
+    advice = f"then add the routes of {card} to {bridge}, and change the host's network configuration"
+    return host_fault(problem, evidence, chained(*steps, advice=advice))
 
 
 def _dropped_vlans(node: Node) -> Iterator[Fault]:
@@ -303,10 +339,7 @@ def underlay_addresses(node: Node) -> Iterator[tuple[str, str]]:
     """Each device that has a tunnel endpoint, with that address, if there are tunnels."""
     endpoints = set(map(parse_address, HostIds.ovn_encap_ip(node.settings).replace(" ", "").split(",")))
     if tunnels(node):
-        for name, device in node.devices.items():
-            yield from (
-                (name, info["local"]) for info in device["addr_info"] if parse_address(info["local"]) in endpoints
-            )
+        yield from ((each.device, each.ip) for each in node.addresses if parse_address(each.ip) in endpoints)
 
 
 def flows(node: Node, *, with_comparison: bool = True) -> Iterator[Fault]:
@@ -523,16 +556,20 @@ def mac_bindings(node: Node) -> Iterator[Fault]:
     )
     ports = node.ports_on(switches)
     owners: dict[tuple[str, str], set[int]] = {}
+    # A router never looks up its own addresses, so a binding for one of them is harmless.
+    unused: set[tuple[str, str]] = set()
     # Leave out virtual ports and unbound ones, because another VM may hold their addresses with its own MAC address.
     for row in ports:
         if row.type != "virtual" and (row.type or row.chassis):
             for address in addresses_in(tuple(RESIDENT.sub("", text) for text in (*row.nat_addresses, *row.mac))):
                 owners.setdefault((row.datapath, str(address)), set()).add(address.mac)
+                unused.add((PortOptions.peer(row.options), str(address)))
     switch_of = {PortOptions.peer(row.options): row.datapath for row in ports}
     if owners:
         for learned in node.rows(sb.MACBinding, "logical_port ip mac"):
-            macs = owners.get((switch_of.get(learned.logical_port, ""), str(parse_address(learned.ip))))
-            if macs and parse_mac(learned.mac) not in macs:
+            ip = str(parse_address(learned.ip))
+            macs = owners.get((switch_of.get(learned.logical_port, ""), ip))
+            if macs and parse_mac(learned.mac) not in macs and (learned.logical_port, ip) not in unused:
                 yield stale(learned, f"the southbound database gives that address to {format_mac(min(macs))}")
 
 

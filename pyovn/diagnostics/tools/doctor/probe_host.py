@@ -5,19 +5,21 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
+from functools import cached_property
 
 from pyovn.catalogue.fault import Fault
-from pyovn.diagnostics.model.network.addresses import addresses_in, mac_in
-from pyovn.diagnostics.tools.doctor import tunnel_faults
+from pyovn.diagnostics.model.network.addresses import PROTOCOLS, PortAddress, addresses_in, mac_in, text_of
+from pyovn.diagnostics.tools.doctor import host_stack, tunnel_faults
+from pyovn.diagnostics.tools.doctor.firewall import Datagram
 from pyovn.diagnostics.tools.doctor.guests import guests
 from pyovn.diagnostics.tools.doctor.mtus import narrow_underlay
-from pyovn.diagnostics.tools.doctor.next_hops import forwarding_fault
 from pyovn.diagnostics.tools.doctor.node import CONTROLLER_PROTOCOL, SOUTHBOUND, Node
 from pyovn.diagnostics.tools.doctor.physical import (
     bridge_vlan,
     has_address,
     mapped_bridges,
     network_of,
+    shared_addresses,
     uplinks_of,
     wire_vlan,
 )
@@ -25,6 +27,7 @@ from pyovn.diagnostics.tools.doctor.system import CannotCheck, Device
 from pyovn.diagnostics.tools.doctor.tunnel_faults import is_encrypted, peer_name, remote_of, route_of
 from pyovn.diagnostics.tools.doctor.tunnels import overhead, tunnels
 from pyovn.diagnostics.tools.doctor.underlay_pings import SMALL_PING, lost_pings
+from pyovn.diagnostics.tools.probe.headers import Headers
 from pyovn.diagnostics.tools.probe.host import (
     Capture,
     Card,
@@ -32,14 +35,17 @@ from pyovn.diagnostics.tools.probe.host import (
     LearnedMac,
     Pattern,
     RouterPing,
+    SwitchPort,
     Tunnel,
     Uplink,
     VmPort,
     Watched,
 )
 from pyovn.packet.address import parse_mac
+from pyovn.packet.flow import ICMP
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
+from pyovn.schemas.vswitch_settings import InterfaceIds
 
 ETHERNET_MTU = 1500
 IDLE_S = 2
@@ -59,6 +65,10 @@ class NodeProbeHost:
     @property
     def chassis(self) -> str:
         return self._node.chassis.uuid
+
+    @property
+    def integration_bridge(self) -> str:
+        return self._node.integration_bridge
 
     def now(self) -> float:
         return self._node.system.now()
@@ -88,6 +98,16 @@ class NodeProbeHost:
         packet = f"in_port={entrance.in_port} packet={frame.hex()} actions={entrance.actions}"
         return *program, "--no-names", "packet-out", entrance.bridge, packet
 
+    def trace(self, bridge: str, flow: str, states: Sequence[str]) -> str:
+        options = [word for state in states for word in ("--ct-next", state)]
+        return self._node.system.ask("ovs-vswitchd", "ofproto/trace", bridge, flow, *options)
+
+    def resume_trace(self, bridge: str, flow: str, table: int) -> str:
+        return self._node.system.ask("ovs-vswitchd", "ofproto/trace-packet-out", bridge, flow, f"resubmit(,{table})")
+
+    def datapath_ports(self) -> str:
+        return self._node.system.ask("ovs-vswitchd", "dpif/show")
+
     def tracked_ports(self, port: str, datapaths: Collection[str]) -> set[int]:
         node = self._node
         owners = {port, *(f"{name}_{kind}" for name in datapaths for kind in ("dnat", "snat"))}
@@ -104,6 +124,18 @@ class NodeProbeHost:
         return {int(number) for dump in dumps for number in re.findall(r"\b(?:sport|dport|id)=(\d+)", dump)}
 
     # Ports
+
+    @cached_property
+    def switch_ports(self) -> dict[str, SwitchPort]:
+        ports = {}
+        for bridge, interfaces in self._node.bridges.items():
+            for row in interfaces:
+                if row.name in self._node.devices and row.ofport is not None and row.ofport > 0:
+                    entrance = Entrance(bridge, "LOCAL" if row.name == bridge else str(row.ofport))
+                    ports[row.name] = SwitchPort(
+                        entrance, InterfaceIds.iface_id(row.external_ids), row.type == "internal"
+                    )
+        return ports
 
     def _binding(self, name: str) -> sb.PortBinding | None:
         return next(iter(self._node.bindings("logical_port", [name])), None)
@@ -186,8 +218,26 @@ class NodeProbeHost:
             interface.name, entrance, parse_mac(device["address"]) or 0, device["mtu"], len(port.interfaces) > 1
         )
 
-    def forwarding_fault(self, next_hop: str) -> Fault | None:
-        return forwarding_fault(self._node, next_hop, self.name)
+    def shared_address(self, uplink: Uplink) -> Fault | None:
+        return next((fault for fault in shared_addresses(self._node) if fault.network == uplink.network), None)
+
+    # This host's own stack
+
+    def own_device(self, address: PortAddress) -> str:
+        own = (each for each in self._node.addresses if (each.ip, each.mac) == (str(address), address.mac))
+        return next((each.device for each in own), "")
+
+    def stack_sending_fault(self, packet: Headers, device: str, *, is_reply: bool = False) -> Fault | None:
+        with suppress(CannotCheck):
+            datagram = _datagram(packet, device, is_outgoing=True, is_reply=is_reply)
+            return host_stack.sending_fault(self._node, self.name, datagram)
+        return None
+
+    def stack_arrival_fault(self, packet: Headers, device: str, *, is_reply: bool = False) -> Fault | None:
+        with suppress(CannotCheck):
+            datagram = _datagram(packet, device, is_outgoing=False, is_reply=is_reply)
+            return host_stack.arrival_fault(self._node, self.name, datagram)
+        return None
 
     # Tunnels
 
@@ -269,7 +319,7 @@ class NodeProbeHost:
         with_router = {row.chassis for row in bound if row.datapath in near}
         return frozenset(ip for host in hosts if host.uuid in with_router for ip in host.ips)
 
-    def sending_fault(self, tunnel: Tunnel, *, has_left: bool) -> Fault | None:
+    def sending_fault(self, tunnel: Tunnel, *, has_left: bool, may_send: bool = True) -> Fault | None:
         node = self._node
         interface = self._interface(tunnel)
         # Some of eBPF's packets bypass the firewall, so a chain is not blamed for packets that have passed it.
@@ -278,7 +328,7 @@ class NodeProbeHost:
             if fault := tunnel_faults.firewall_fault(node, interface, self.name, is_outgoing=is_outgoing):
                 return fault
         with suppress(CannotCheck):
-            if lost_pings(node, {tunnel.peer: SMALL_PING}, {}):
+            if may_send and lost_pings(node, {tunnel.peer: SMALL_PING}, {}):
                 return tunnel_faults.absent_peer(node, interface)
         return None
 
@@ -297,3 +347,13 @@ class NodeProbeHost:
         return narrow_underlay(self._node, interface, size) or tunnel_faults.narrow_path(
             tunnel.peer, size + overhead(interface), evidence
         )
+
+
+def _datagram(packet: Headers, device: str, *, is_outgoing: bool, is_reply: bool) -> Datagram:
+    source, destination = (text_of(each, ipv6=packet.ipv6) for each in (packet.source, packet.destination))
+    if packet.protocol == ICMP:
+        return Datagram(source, destination, 0, device, is_outgoing, "ipv6-icmp" if packet.ipv6 else "icmp", is_reply)
+    protocol = next((name for name, number in PROTOCOLS.items() if number == packet.protocol), None)
+    if protocol is None:
+        raise CannotCheck("the packet is not routed")
+    return Datagram(source, destination, packet.number(2), device, is_outgoing, protocol, is_reply)

@@ -60,7 +60,7 @@ class _Socket(NamedTuple):
 
 def own_addresses(node: Node) -> list[str]:
     """The machine's addresses, apart from loopback and link-local ones."""
-    addresses = (ip_address(info["local"]) for device in node.devices.values() for info in device["addr_info"])
+    addresses = (ip_address(each.ip) for each in node.addresses)
     return sorted({str(address) for address in addresses if not address.is_loopback and not address.is_link_local})
 
 
@@ -75,7 +75,7 @@ def is_foreign(node: Node, address: str) -> bool:
     parsed = parse_address(address.removeprefix("::ffff:"))
     if parsed is None:
         return False
-    local = (parse_address(info["local"]) for device in node.devices.values() for info in device["addr_info"])
+    local = (parse_address(each.ip) for each in node.addresses)
     return parsed not in local
 
 

@@ -260,9 +260,7 @@ def transport_zones(node: Node) -> Iterator[Fault]:
 
 def wrong_endpoints(node: Node) -> Iterator[Fault]:
     """Check that other hosts can use each tunnel endpoint to reach this host."""
-    own = sorted(
-        {info["local"] for device in node.devices.values() for info in device["addr_info"] if info["scope"] == "global"}
-    )
+    own = sorted({each.ip for each in node.addresses if each.is_global})
     fix = vsctl(
         "set", "Open_vSwitch", ".", "external_ids:ovn-encap-ip=" + atom(own[0] if len(own) == 1 else Blank("IP"))
     )

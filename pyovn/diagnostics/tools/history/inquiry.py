@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import count
+from typing import NamedTuple
 
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
@@ -36,12 +37,21 @@ from pyovn.schemas import nb, sb, vswitch
 
 ONE_PACKET = "--history needs two single endpoints and one kind of packet"
 PASSES = "the traffic passes now, so no earlier state was searched"
-IN_ZONE = "the traffic passes as far as this availability zone shows"
 RECENT = 3
 ORIGINS = {
     NORTHD: "check the BFD peer, and the way to it",
     INTERCONNECTION: "search the history of the other availability zone",
 }
+
+
+class Unseen(NamedTuple):
+    """A part of the path that the databases do not show."""
+
+    sentence: str
+    advice: str
+
+
+OTHER_ZONE = Unseen("the traffic passes as far as this availability zone shows", "search the other zone too")
 
 
 class Inquiry:
@@ -165,10 +175,15 @@ class Inquiry:
         history = replace(history, causes=causes, notes=(note, *history.notes))
         return with_untested_fix(history, self.request, self.log, trigger)
 
-    def leaves_zone(self, now: Outcome) -> bool:
-        """Whether an end of the traffic may be in another availability zone, so that a *yes* holds only for a part of
-        its path.
-        """
+    def unseen_part(self, now: Outcome) -> Unseen | None:
+        """The reason why a *yes* holds only for a part of the path."""
+        if now.answer and now.answer.forwarder:
+            name = now.answer.forwarder
+            return Unseen(f"the traffic passes only if {name} forwards it", f"check {name} too")
+        return OTHER_ZONE if self._leaves_zone(now) else None
+
+    def _leaves_zone(self, now: Outcome) -> bool:
+        """Whether an end of the traffic may be in another availability zone."""
         is_outside = (
             now.answer is not None
             and any(hop.kind == "outside" for hop in now.answer.way)
@@ -177,8 +192,8 @@ class Inquiry:
         rows = self.log.timeline.present.values()
         return is_outside and any(isinstance(row, nb.LogicalSwitchPort) and row.type == "remote" for row in rows)
 
-    def rerouted(self, logical: Search) -> History:
-        """The history of traffic that passes as far as this zone shows: the latest transaction that changed how it
+    def rerouted(self, logical: Search, unseen: Unseen) -> History:
+        """The history of traffic that passes as far as these databases show: the latest transaction that changed how it
         passes.
         """
         search = Search(
@@ -187,11 +202,13 @@ class Inquiry:
         finding = search.find(None) if logical.now.grade >= Grade.PARTLY else None
         if finding is None:
             return self.history(
-                search, "passes", f"{IN_ZONE}, and no tested state has another path; search the other zone too"
+                search, "passes", f"{unseen.sentence}, and no tested state has another path; {unseen.advice}"
             )
         cause = finding.causes[0]
         history = self.history(
-            search, "rerouted", f"{IN_ZONE}; this is the latest change of its path, or of a row on which it depends"
+            search,
+            "rerouted",
+            f"{unseen.sentence}; this is the latest change of its path, or of a row on which it depends",
         )
         history = replace(
             history,
@@ -272,14 +289,15 @@ def examined(inquiry: Inquiry, live: tuple[Outcome, Sessions] | None) -> tuple[O
     hosts. `live` is the result of `Inquiry.live`, or None if the hosts are not examined.
     """
     log = inquiry.log
-    if live and live[0].grade is Grade.YES and not inquiry.leaves_zone(live[0]):
+    if live and live[0].grade is Grade.YES and not inquiry.unseen_part(live[0]):
         return live[0], History(log.file, log.begins_ms, log.timeline.end, 1, "passes", notes=(PASSES, *log.notes))
     search, trial = inquiry.search()
     now = live[0] if live else search.now
     if now.sentence == ONE_PACKET:
         raise Unclear(ONE_PACKET)
     if now.grade is Grade.YES:
-        return now, inquiry.rerouted(search) if inquiry.leaves_zone(now) else inquiry.history(search, "passes", PASSES)
+        unseen = inquiry.unseen_part(now)
+        return now, inquiry.rerouted(search, unseen) if unseen else inquiry.history(search, "passes", PASSES)
     if finding := search.find(inquiry.backup):
         return now, inquiry.found(search, trial, finding, now)
     if all(outcome.answer is None for outcome in (now, *search.outcomes.values())):

@@ -10,6 +10,9 @@ the guest.
 - `plan.py` turns a question into a probe and its predicted path, or refuses it. `sending.py` runs on the sender's host,
   and `waiting.py` on the other hosts. `local_path.py` has a host's part of the path, and `locating.py` narrows a loss
   down. `outcome.py` adds the result to an answer. `asking.py` ties these together.
+- A loss is explained by asking: `tracing.py` asks the switch, whose answer `switch_trace.py` reads, the host asks its
+  kernel, and `sender_check.py` asks the sender.
+- `watching.py` is `--capture`, which sends nothing. `conversation.py` recognizes its packets.
 
 A probe has only source addresses that this host holds now, goes only to its target or a hop of the path, and completes
 no TCP connection.

@@ -1,5 +1,5 @@
-"""`pyovn why --probe`: decides whether this host sends a question's probe, waits for it, or has nothing to
-do with it.
+"""`pyovn why --probe` and `--capture`: decides whether this host sends a question's probe, waits for a packet, or has
+nothing to do with it.
 """
 
 from __future__ import annotations
@@ -8,6 +8,7 @@ from collections.abc import Callable
 from contextlib import closing
 from typing import NamedTuple
 
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.engine.explain.path import host_name
 from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
 from pyovn.diagnostics.engine.explain.question import Question
@@ -20,10 +21,11 @@ from pyovn.diagnostics.tools.probe.host import ProbeHost, VmPort
 from pyovn.diagnostics.tools.probe.local_path import LocalPath
 from pyovn.diagnostics.tools.probe.outcome import Outcome
 from pyovn.diagnostics.tools.probe.packets import NAME_SERVERS
-from pyovn.diagnostics.tools.probe.plan import Plan, dhcp_probes, plan_for, sending_port
+from pyovn.diagnostics.tools.probe.plan import Plan, dhcp_probes, plan_for, plan_to_watch, sending_port
 from pyovn.diagnostics.tools.probe.sending import Sender, probe_dhcp
 from pyovn.diagnostics.tools.probe.session import Session
 from pyovn.diagnostics.tools.probe.waiting import PATIENCE_S, wait_for_probe
+from pyovn.diagnostics.tools.probe.watching import Watcher
 from pyovn.packet import dns
 
 
@@ -56,6 +58,26 @@ def probe_question(
             outcome = Sender(session, LocalPath(host, plan), vm, predicted, asked.size).run()
         else:
             outcome = _without_plan(session, vm, asked, predicted)
+    return outcome, ProbeResult(host.name, tuple(session.steps), tuple(outcome.wait_on), command)
+
+
+def watch_question(
+    host: ProbeHost | None, asked: Asked, predicted: Answer, command: str, announce: Callable[[str], None]
+) -> tuple[Outcome, ProbeResult]:
+    """Like `probe_question`, but wait for a packet that the user sends."""
+    plan = plan_to_watch(asked.question)
+    path = LocalPath(host, plan) if host and plan else None
+    if host is None or path is None or not path.is_on_path:
+        hosts = list(dict.fromkeys(hop.host for hop in (*predicted.way, *predicted.back) if hop.host))
+        reason = f"the traffic passes only {some_of(hosts)}" if hosts else "the traffic passes no host"
+        if predicted.reached:
+            raise Unclear(f"{reason}; run the command there")
+        return Outcome(), ProbeResult(host.name if host else "", (f"nothing was captured, because {reason}",))
+    announce(
+        f"waiting {PATIENCE_S} s; now send {path.plan.probe.title} from {predicted.source} to {path.plan.probe.target}"
+    )
+    session = Session(host)
+    outcome = Watcher(session, path, predicted).run()
     return outcome, ProbeResult(host.name, tuple(session.steps), tuple(outcome.wait_on), command)
 
 

@@ -31,6 +31,12 @@ class Headers(NamedTuple):
     source_mac: int = 0
     destination_mac: int = 0
     vlan: int = 0
+    hops: int = 64
+
+    @property
+    def header_bytes(self) -> int:
+        """The length of an IP header without options."""
+        return 40 if self.ipv6 else 20
 
     def number(self, offset: int, length: int = 2) -> int:
         """A field of the body; -1 if it is cut off."""
@@ -66,7 +72,8 @@ def _ipv4(data: bytes) -> Headers | None:
         return None
     start = (data[0] & 15) * 4
     size = int.from_bytes(data[2:4])
-    return Headers(False, data[9], int.from_bytes(data[12:16]), int.from_bytes(data[16:20]), data[start:size], size)
+    ends = int.from_bytes(data[12:16]), int.from_bytes(data[16:20])
+    return Headers(False, data[9], *ends, data[start:size], size, hops=data[8])
 
 
 def _ipv6(data: bytes) -> Headers | None:
@@ -82,7 +89,8 @@ def _ipv6(data: bytes) -> Headers | None:
     if protocol == ICMPV6:
         protocol = ICMP
     size = 40 + int.from_bytes(data[4:6])
-    return Headers(True, protocol, int.from_bytes(data[8:24]), int.from_bytes(data[24:40]), data[start:size], size)
+    ends = int.from_bytes(data[8:24]), int.from_bytes(data[24:40])
+    return Headers(True, protocol, *ends, data[start:size], size, hops=data[7])
 
 
 def tunneled(outer: Headers) -> Headers | None:

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
-from typing import NamedTuple, Protocol
+from collections.abc import Collection, Mapping, Sequence
+from typing import NamedTuple, Protocol, TypeAlias
 
 from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.model.network.addresses import PortAddress
+from pyovn.diagnostics.tools.probe.headers import Headers
 
 
-class Pattern(NamedTuple):
-    """Two bytes at an offset of a frame."""
+class Field(NamedTuple):
+    """Two bytes at an offset of a frame, which must have one of some values."""
 
     offset: int
-    value: int
+    values: frozenset[int]
+
+
+Pattern: TypeAlias = tuple[Field, ...]
+"""A frame has a pattern if it has all its fields."""
 
 
 class Frame(NamedTuple):
@@ -48,6 +53,16 @@ class Entrance(NamedTuple):
     in_port: str
     actions: str = "resubmit(,0)"
     vlan: int = 0
+
+
+class SwitchPort(NamedTuple):
+    """A port of any bridge, whose device is in this host's network namespace."""
+
+    entrance: Entrance
+    logical: str
+    """The name of its logical port, if it has one."""
+    is_internal: bool
+    """Whether its device belongs to the host's own stack, and so receives the packets that the switch sends."""
 
 
 class VmPort(NamedTuple):
@@ -148,6 +163,13 @@ class ProbeHost(Protocol):
     def chassis(self) -> str:
         """The UUID of its Chassis row."""
 
+    @property
+    def integration_bridge(self) -> str: ...
+
+    @property
+    def switch_ports(self) -> Mapping[str, SwitchPort]:
+        """By the name of their device."""
+
     def now(self) -> float: ...
 
     def keep_connections(self) -> None:
@@ -157,6 +179,15 @@ class ProbeHost(Protocol):
         """Start to capture the frames that have any of the patterns, in both directions."""
 
     def send(self, frames: Sequence[tuple[Entrance, bytes]]) -> None: ...
+
+    def trace(self, bridge: str, flow: str, states: Sequence[str]) -> str:
+        """The output of `ofproto/trace`. `states` are those that conntrack is assumed to give."""
+
+    def resume_trace(self, bridge: str, flow: str, table: int) -> str:
+        """The same for a packet that begins at a table."""
+
+    def datapath_ports(self) -> str:
+        """The output of `dpif/show`."""
 
     def tracked_ports(self, port: str, datapaths: Collection[str]) -> set[int]:
         """The L4 ports and ICMP identifiers of the connections in the conntrack zones of a logical port and of some
@@ -178,10 +209,10 @@ class ProbeHost(Protocol):
 
     def learned_mac(self, router_port: str, address: str) -> LearnedMac | None: ...
 
-    def sending_fault(self, tunnel: Tunnel, *, has_left: bool) -> Fault | None:
+    def sending_fault(self, tunnel: Tunnel, *, has_left: bool, may_send: bool = True) -> Fault | None:
         """The setting or state of this host that stops a tunnel's packets, in either direction.
 
-        `has_left` says whether they were seen on their way out.
+        `has_left` says whether they were seen on their way out. With `may_send`, the peer is pinged too.
         """
 
     def receiving_fault(self, tunnel: Tunnel, source: str) -> Fault | None:
@@ -193,5 +224,16 @@ class ProbeHost(Protocol):
     def narrow_tunnel(self, tunnel: Tunnel, size: int, evidence: str) -> Fault:
         """The fault of a tunnel that loses a VM's packets of this size."""
 
-    def forwarding_fault(self, next_hop: str) -> Fault | None:
-        """The fault if this host is itself the next hop, and does not forward."""
+    def own_device(self, address: PortAddress) -> str:
+        """The device of this host's own stack that has an IP address and its MAC address; empty if there is none."""
+
+    def stack_sending_fault(self, packet: Headers, device: str, *, is_reply: bool = False) -> Fault | None:
+        """The reason why this host's own stack would not send a packet by a device. None also if that is not known."""
+
+    def stack_arrival_fault(self, packet: Headers, device: str, *, is_reply: bool = False) -> Fault | None:
+        """The reason why this host's own stack drops a packet that arrives on a device. None also if that is not
+        known.
+        """
+
+    def shared_address(self, uplink: Uplink) -> Fault | None:
+        """The fault if this host has an address of a logical port on an uplink's network."""

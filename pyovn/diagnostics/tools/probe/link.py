@@ -11,10 +11,10 @@ from typing import NamedTuple
 from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import command
 from pyovn.diagnostics.model.network.addresses import PortAddress
-from pyovn.diagnostics.tools.probe.host import Card, LearnedMac, Uplink, Watched
-from pyovn.diagnostics.tools.probe.packets import NeighborQuery
+from pyovn.diagnostics.tools.probe.host import LearnedMac, Uplink, Watched
+from pyovn.diagnostics.tools.probe.packets import NeighborQuery, anonymous
 from pyovn.diagnostics.tools.probe.session import SHORT_WAITS_S, Session, Trial
-from pyovn.packet.address import format_mac, link_local
+from pyovn.packet.address import format_mac
 
 
 class Link(NamedTuple):
@@ -38,6 +38,8 @@ class LinkResult(NamedTuple):
     fault: Fault | None = None
     is_stale: bool = False
     """Whether the fault is only in the router's MAC binding."""
+    unsent: Trial | None = None
+    """The request, if the switch has not passed it to a card."""
 
 
 def probe_link(session: Session, link: Link) -> LinkResult:
@@ -54,7 +56,7 @@ def probe_link(session: Session, link: Link) -> LinkResult:
     if own.reply:
         fault = _stale(link, own)
         return LinkResult(works=fault is None, fault=fault, is_stale=fault is not None)
-    return LinkResult(fault=_unanswered(link, own, by_card))
+    return LinkResult(fault=_unanswered(link, own, by_card), unsent=None if own.requests else own)
 
 
 def second_owner(session: Session, link: Link) -> Fault | None:
@@ -84,17 +86,9 @@ def _from_card(session: Session, uplink: Uplink, wanted: PortAddress, waits_s: t
     card = next((card for card in uplink.cards if not card.is_bonded), None)
     if card is None:
         return None
-    trial = Trial(NeighborQuery(_address_of(card, ipv6=wanted.ipv6), wanted), card.entrance, [card.name])
+    trial = Trial(NeighborQuery(anonymous(card.mac, ipv6=wanted.ipv6), wanted), card.entrance, [card.name])
     session.run([trial], [Watched(card.name)], waits_s)
     return trial
-
-
-def _address_of(card: Card, *, ipv6: bool) -> PortAddress:
-    """An ARP request from 0.0.0.0 changes no neighbor's cache (RFC 5227).
-
-    A solicitation from :: would be answered to all nodes.
-    """
-    return PortAddress(link_local(card.mac) if ipv6 else 0, ipv6, -1, card.mac)
 
 
 def _stale(link: Link, trial: Trial) -> Fault | None:

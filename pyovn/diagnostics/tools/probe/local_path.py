@@ -16,7 +16,7 @@ from pyovn.diagnostics.model.endpoints.translations import external_macs
 from pyovn.diagnostics.model.network.addresses import PortAddress, address_of, address_towards, parse_address, text_of
 from pyovn.diagnostics.model.network.view import MACHINES, NO_HOST
 from pyovn.diagnostics.model.network.words import called
-from pyovn.diagnostics.tools.probe.host import ProbeHost, Tunnel, Uplink, VmPort, Watched, with_vlan
+from pyovn.diagnostics.tools.probe.host import Entrance, ProbeHost, Tunnel, Uplink, VmPort, Watched, with_vlan
 from pyovn.diagnostics.tools.probe.link import Link
 from pyovn.diagnostics.tools.probe.plan import Plan
 from pyovn.diagnostics.tools.probe.session import Sighting
@@ -46,6 +46,10 @@ class LocalPath:
         self.receivers: dict[LogicalPort, VmPort] = {}
         for attempt in plan.attempts:
             self._add(attempt)
+        self._uses_uplink = any(self._here in uplink_hosts(each, leg) for each in plan.attempts for leg in each.legs)
+        vm = host.vm_port(plan.sender.name) if plan.sender.kind in MACHINES else None
+        self.sender = vm if vm and vm.is_bound_here else None
+        """The sender's port, if this host has it."""
 
     def _add(self, attempt: Question) -> None:
         for leg in attempt.legs:
@@ -66,7 +70,18 @@ class LocalPath:
     def devices(self) -> set[Watched]:
         names = [name for tunnel in self._tunnels.values() if tunnel for name in tunnel.devices]
         names += (name for uplink in self._uplinks.values() for name in uplink.devices)
-        return {*map(Watched, names), *(vm.device for vm in self.receivers.values() if vm.device)}
+        return {*map(Watched, names), *(vm.device for vm in self._vms if vm.device)}
+
+    @property
+    def _vms(self) -> list[VmPort]:
+        return [*self.receivers.values(), *filter(None, [self.sender])]
+
+    @property
+    def all_devices(self) -> set[Watched]:
+        """The `devices` of the path, and those of the switch's other ports, by which a packet may go astray."""
+        on_path = self.devices
+        names = {device.name for device in on_path}
+        return on_path | {Watched(name) for name in self.host.switch_ports if name not in names}
 
     @property
     def is_watched(self) -> bool:
@@ -82,7 +97,13 @@ class LocalPath:
 
     @property
     def is_on_path(self) -> bool:
-        return self._here in self.hosts()
+        return self.sender is not None or self._here in self.hosts()
+
+    @property
+    def carries_requests(self) -> bool:
+        """False on a host that only the reply passes."""
+        legs = (attempt.there for attempt in self.plan.attempts if attempt.there)
+        return self.sender is not None or any(step.host == self._here for leg in legs for step in leg.tables)
 
     def later_hosts(self) -> list[str]:
         """The names of the hosts that follow this one on the path."""
@@ -116,26 +137,72 @@ class LocalPath:
         return next((tunnel for tunnel in known if tunnel.peer == peer), known[0] if known else None)
 
     def is_departure(self, sighting: Sighting) -> bool:
-        """Whether the switch has passed a packet on.
+        """Whether the switch has passed a packet on. The device of an internal port receives such packets."""
+        port = self.host.switch_ports.get(sighting.device)
+        has_moved = any(vm.device and vm.device.name == sighting.device and vm.device.mac for vm in self._vms)
+        is_internal = has_moved or (port is not None and port.is_internal)
+        return sighting.is_outgoing != (is_internal and sighting.outer is None)
 
-        A bridge's own device receives the packets that the switch gives to the host.
+    def is_entry(self, sighting: Sighting) -> bool:
+        """Whether a packet enters the switch.
+
+        A physical network also floods frames to hosts that they are not meant for, and those do not count.
         """
-        uplink = self.uplink_at(sighting)
-        if uplink and sighting.device == uplink.entrance.bridge:
-            return not sighting.is_outgoing
-        return sighting.is_outgoing
+        return not self.is_departure(sighting) and (self._uses_uplink or not self._is_on_card(sighting))
+
+    def _is_on_card(self, sighting: Sighting) -> bool:
+        port = self.host.switch_ports.get(sighting.device)
+        if port is None or port.is_internal or sighting.outer:
+            return False
+        return port.entrance.bridge != self.host.integration_bridge
+
+    def is_expected(self, sighting: Sighting) -> bool:
+        """Whether a packet is on one of the path's `devices`."""
+        return sighting.outer is not None or bool(self.uplink_at(sighting) or self.vm_at(sighting))
+
+    def vm_at(self, sighting: Sighting) -> VmPort | None:
+        """The port of the sender or of a receiver."""
+        own = (vm for vm in self._vms if vm.device and vm.device.name == sighting.device)
+        return None if sighting.outer else next(own, None)
 
     def departure(self, requests: Sequence[Sighting]) -> Sighting | None:
-        """The sighting that shows how far a request has got."""
-        delivered = (each for each in requests if self.receiver_at(each))
-        sent_out = (each for each in requests if self.is_departure(each) and not each.outer)
-        tunneled = (each for each in requests if self.is_departure(each))
+        """The sighting that shows how far a request has got on its path."""
+        departures = [each for each in requests if self.is_departure(each)]
+        delivered = (each for each in departures if self.receiver_at(each))
+        sent_out = (each for each in departures if self.uplink_at(each))
+        tunneled = (each for each in departures if each.outer)
         return next(delivered, None) or next(sent_out, None) or next(tunneled, None)
 
     def arrival(self, sightings: Sequence[Sighting]) -> Sighting | None:
         """The sighting of a packet that comes from a tunnel or a physical network."""
         from_outside = (each for each in sightings if each.outer or self.uplink_at(each))
-        return next((each for each in from_outside if not self.is_departure(each)), None)
+        return next(filter(self.is_entry, from_outside), None)
+
+    def entry(self, sightings: Sequence[Sighting]) -> Sighting | None:
+        """The sighting of a packet that enters the switch, by any port. One from a physical network comes last, because
+        that may be a flooded copy.
+        """
+        entries = [each for each in sightings if self.is_entry(each)]
+        return min(entries, key=self._is_on_card, default=None)
+
+    def entrance_of(self, entry: Sighting) -> Entrance | None:
+        if entry.outer:
+            tunnel = self.tunnel_at(entry)
+            return Entrance(self.host.integration_bridge, str(tunnel.number)) if tunnel else None
+        port = self.vm_at(entry) or self.host.switch_ports.get(entry.device)
+        return port.entrance if port else None
+
+    def own_device_at(self, sighting: Sighting) -> str:
+        """The device, if a packet is on one of this host's own stack."""
+        port = self.host.switch_ports.get(sighting.device)
+        return sighting.device if port and port.is_internal and not sighting.outer else ""
+
+    def device_title(self, sighting: Sighting) -> str:
+        """A phrase such as `eth1 with VLAN 100`, or `tap2, the device of vm2`."""
+        port = self.host.switch_ports.get(sighting.device)
+        logical = self._network.port(port.logical) if port else None
+        title = with_vlan(sighting.device, sighting.packet.vlan)
+        return f"{title}, the device of {called(logical)}" if logical else title
 
     def where_to(self, departure: Sighting) -> str:
         """A phrase such as `sent out of eth1 with VLAN 100`."""
@@ -151,7 +218,7 @@ class LocalPath:
     def where_from(self, arrival: Sighting) -> str:
         if arrival.outer:
             return f"through the tunnel from {outer_peer(arrival)}"
-        return f"on {with_vlan(arrival.device, arrival.packet.vlan)}"
+        return f"on {self.device_title(arrival)}"
 
     # The predicted next steps
 
@@ -190,6 +257,10 @@ class LocalPath:
     def _is_static(self, router_port: LogicalPort, neighbor: PortAddress) -> bool:
         rows = self._network.southbound.where(sb.StaticMACBinding, "logical_port", router_port.name)
         return any(str(parse_address(row.ip)) == str(neighbor) for row in rows)
+
+    @property
+    def uplinks(self) -> list[Uplink]:
+        return list(self._uplinks.values())
 
     def own_link(self) -> Link | None:
         """The sender's next hop, if its switch is on a physical network."""

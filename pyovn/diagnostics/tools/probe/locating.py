@@ -8,14 +8,18 @@ from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import command, line_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.model.database.ports import LogicalPort
-from pyovn.diagnostics.model.network.addresses import PortAddress
+from pyovn.diagnostics.model.network.addresses import PortAddress, addresses_in
+from pyovn.diagnostics.model.network.errors import CannotCheck
 from pyovn.diagnostics.model.network.words import called
+from pyovn.diagnostics.tools.probe.headers import headers_of
 from pyovn.diagnostics.tools.probe.host import Tunnel, Uplink, VmPort
 from pyovn.diagnostics.tools.probe.link import Link, probe_link, second_owner
 from pyovn.diagnostics.tools.probe.local_path import LocalPath, outer_peer
 from pyovn.diagnostics.tools.probe.outcome import LOCATED, UNLOCATED, Outcome, located
 from pyovn.diagnostics.tools.probe.packets import NeighborQuery, Ping, Probe
+from pyovn.diagnostics.tools.probe.sender_check import ask_guest, guest_fault
 from pyovn.diagnostics.tools.probe.session import HOP_MARK, SHORT_WAITS_S, Session, Sighting, Trial, from_vm
+from pyovn.diagnostics.tools.probe.tracing import Traced, Tracer
 from pyovn.diagnostics.tools.probe.tunnel import TunnelResult, dropped_on_arrival, probe_tunnels
 
 GUEST_CAUSES = "the guest's own firewall, a guest that is down, or a missing address or route in it"
@@ -24,15 +28,19 @@ GUEST_CAUSES = "the guest's own firewall, a guest that is down, or a missing add
 class Locator:
     """`vm` is the sender's port, or None on the other hosts.
 
-    `should_pass` says whether the databases let the traffic pass.
+    `should_pass` says whether the databases let the traffic pass. Without `may_send`, no hop is probed.
     """
 
-    def __init__(self, session: Session, path: LocalPath, vm: VmPort | None, *, should_pass: bool) -> None:
+    def __init__(
+        self, session: Session, path: LocalPath, vm: VmPort | None, *, should_pass: bool, may_send: bool = True
+    ) -> None:
         self._session = session
         self._host = session.host
         self._path = path
         self._vm = vm
         self._should_pass = should_pass
+        self._may_send = may_send
+        self._subject = path.plan.probe.subject
 
     def _found(self, fault: Fault, *, may_wait: bool = False) -> Outcome:
         self._session.steps.append(fault.evidence)
@@ -48,11 +56,19 @@ class Locator:
         path = self._path
         if trial.replies:
             return self._lost_reply(trial)
+        if outcome := self.narrow_port(trial.probe.size):
+            return outcome
+        tracer = self._tracer(trial)
+        if tracer and (detour := tracer.detour()):
+            return self._with_evidence(tracer, detour)
         departure = path.departure(trial.requests)
         if departure is None:
-            return self._not_passed_on(trial)
+            return self._not_passed_on(trial, tracer)
+        device = path.own_device_at(departure)
+        if device and (fault := self._host.stack_arrival_fault(departure.packet, device)):
+            return self._found(fault)
         if receiver := path.receiver_at(departure):
-            return self._silent_guest(receiver)
+            return self._silent_guest(receiver, departure)
         if tunnel := path.tunnel_at(departure):
             return self._beyond_tunnel(tunnel)
         return self._beyond_uplink(departure)
@@ -60,27 +76,82 @@ class Locator:
     def unresolved(self, trial: Trial) -> Outcome:
         """The reason why the sender's ARP request or neighbor solicitation is not answered."""
         link = self._path.own_link()
-        if link and (fault := probe_link(self._session, link).fault):
-            return self._found(fault)
+        if link and (outcome := self._link_failure(link)):
+            return outcome
         departure = self._path.departure(trial.requests)
         tunnel = self._path.tunnel_at(departure) if departure else self._path.next_tunnel()
         if tunnel and (fault := self._through(tunnel).fault):
             return self._found(fault, may_wait=True)
         if departure is None and not link:
-            return self._dropped_here(trial.probe.title)
+            return self._dropped_here(trial.probe.title, self._tracer(trial))
         return Outcome(LOCATED, f"{trial.probe.title} for the next hop {trial.probe.target} gets no reply")
 
-    def _dropped_here(self, subject: str) -> Outcome:
+    def _link_failure(self, link: Link) -> Outcome | None:
+        if not self._may_send:
+            return None
+        result = probe_link(self._session, link)
+        tracer = self._tracer(result.unsent) if result.unsent else None
+        if tracer and (loss := tracer.loss()):
+            return self._with_evidence(tracer, loss)
+        return self._found(result.fault) if result.fault else None
+
+    # The switch's own account
+
+    def _tracer(self, trial: Trial, *, of_reply: bool = False) -> Tracer | None:
+        """None if the switch cannot be asked about the request or the reply of a trial."""
+        path = self._path
+        traced = self._entering_reply(trial) if of_reply else self._entering_request(trial)
+        if traced is None:
+            return None
+        legs = [leg for each in path.plan.attempts if (leg := each.back if of_reply else each.there)]
+        subject = f"the reply to {self._subject}" if of_reply else self._subject
+        if isinstance(trial.probe, NeighborQuery):
+            legs = []
+            subject = trial.probe.title
+        try:
+            return Tracer(self._host, path.plan.question.network, traced, legs, subject)
+        except CannotCheck as error:
+            self._session.steps.append(f"the switch gives no trace: {error}")
+            return None
+
+    def _entering_request(self, trial: Trial) -> Traced | None:
+        if trial.entrance.bridge:
+            packet = headers_of(trial.probe.frame())
+            return Traced(trial.entrance, packet._replace(vlan=trial.entrance.vlan)) if packet else None
+        entry = self._path.entry(trial.requests)
+        entrance = self._path.entrance_of(entry) if entry else None
+        return Traced(entrance, entry.packet, entry.outer) if entry and entrance else None
+
+    def _entering_reply(self, trial: Trial) -> Traced | None:
+        entry = self._path.entry(trial.replies)
+        entrance = self._path.entrance_of(entry) if entry else None
+        if entry is None or entrance is None:
+            return None
+        probe = self._path.plan.probe
+        is_translated = (entry.packet.source, entry.packet.destination) != (probe.target.ip, probe.source.ip)
+        return Traced(entrance, entry.packet, entry.outer, is_reply=True, is_translated=is_translated)
+
+    def _with_evidence(self, tracer: Tracer, outcome: Outcome) -> Outcome:
+        self._session.steps += tracer.evidence
+        return outcome
+
+    def _dropped_here(self, subject: str, tracer: Tracer | None) -> Outcome:
         name = self._host.name
         if not self._should_pass:
             return Outcome()
         if not self._path.is_watched:
-            return self._unlocated(f"the probe gets no reply, and {name} has devices on which it cannot be captured")
+            return self._unlocated(
+                f"{self._subject} gets no reply, and {name} has devices on which it cannot be captured"
+            )
+        if tracer and (loss := tracer.detour() or tracer.loss()):
+            return self._with_evidence(tracer, loss)
         advice = f"run `pyovn doctor` on {name}, which checks ovn-controller, the flows and the ports"
         sentence = f"the switch of {name} drops {subject}, although the logical flows let it pass"
         return Outcome(LOCATED, sentence, advice=advice, is_in_switch=True)
 
-    def _not_passed_on(self, trial: Trial) -> Outcome:
+    # The hops
+
+    def _not_passed_on(self, trial: Trial, tracer: Tracer | None) -> Outcome:
         path = self._path
         if (arrival := path.arrival(trial.requests)) and (fault := self._arrival_fault(arrival)):
             return self._found(fault)
@@ -88,11 +159,11 @@ class Locator:
         if tunnel and (fault := self._tunnel_fault(self._through(tunnel), tunnel, has_left=False)):
             return self._found(fault, may_wait=True)
         for link in path.links():
-            if fault := probe_link(self._session, link).fault:
-                return self._found(fault)
+            if outcome := self._link_failure(link):
+                return outcome
         if hop := path.unlearned_next_hop():
             self._session.steps.append(
-                f"the router holds the probe back, because it has no MAC binding for {hop.address}"
+                f"the router holds {self._subject} back, because it has no MAC binding for {hop.address}"
             )
             advice = command(
                 "pyovn", "doctor", "--probe", host=hop.host, advice="it tests the next hops on physical networks"
@@ -102,7 +173,7 @@ class Locator:
                 f"the next hop {hop.address} of {called(hop.router_port)} does not answer the router",
                 advice=line_of(advice),
             )
-        return self._dropped_here("the probe")
+        return self._dropped_here(self._subject, tracer)
 
     def _arrival_fault(self, arrival: Sighting) -> Fault | None:
         """The reason why this host does not accept a packet that has arrived on one of its cards."""
@@ -124,46 +195,72 @@ class Locator:
 
     def _lost_reply(self, trial: Trial) -> Outcome:
         """The outcome if this host has seen the reply, and has not passed it on."""
+        entry = self._path.entry(trial.replies)
+        if entry and not self._path.is_expected(entry):
+            return self._stray_reply(trial, entry)
+        handed = next(
+            (each for each in trial.replies if self._path.is_departure(each) and self._path.own_device_at(each)), None
+        )
+        if handed and not self._path.vm_at(handed) and (outcome := self._taken_by_host(handed)):
+            return outcome
         arrival = self._path.arrival(trial.replies)
         if arrival and (fault := self._arrival_fault(arrival)):
             return self._found(fault)
         if arrival and (tunnel := self._path.tunnel_at(arrival)) and self._through(tunnel).fault:
             return self._found(dropped_on_arrival(self._host, tunnel))
         if any(each.outer and each.is_outgoing for each in trial.replies):
-            return self._unlocated("the probe is answered, but its reply is lost after it has left this host")
+            return self._unlocated(f"{self._subject} is answered, but its reply is lost after it has left this host")
         tunnel = self._path.next_tunnel(for_reply=True)
-        if tunnel and (fault := self._host.sending_fault(tunnel, has_left=False)):
+        if tunnel and (fault := self._host.sending_fault(tunnel, has_left=False, may_send=self._may_send)):
             return self._found(fault)
-        return self._dropped_here("the reply to the probe")
+        return self._dropped_here(f"the reply to {self._subject}", self._tracer(trial, of_reply=True))
 
-    def _silent_guest(self, receiver: LogicalPort) -> Outcome:
+    def _stray_reply(self, trial: Trial, entry: Sighting) -> Outcome:
+        """The outcome if the reply enters the switch by another port than the request has left by."""
+        place = self._path.device_title(entry)
+        sentence = f"the reply comes back by another way, on {place}, and does not get to the sender"
+        advice = "make the target answer by the device on which the request arrives, for example with a routing rule"
+        tracer = self._tracer(trial, of_reply=True)
+        loss = tracer.loss() if tracer else None
+        if tracer is None or loss is None:
+            return Outcome(LOCATED, sentence, advice=advice)
+        self._session.steps += tracer.evidence
+        return Outcome(
+            LOCATED, f"the reply comes back by another way, on {place}; {loss.sentence}", advice=advice, row=loss.row
+        )
+
+    def _taken_by_host(self, handed: Sighting) -> Outcome | None:
+        """The outcome if the switch gives a reply to this host's own stack, because that has the sender's address."""
+        uplink = self._path.uplink_at(handed)
+        fault = self._host.shared_address(uplink) if uplink else None
+        return self._found(fault) if fault else None
+
+    def _silent_guest(self, receiver: LogicalPort, delivery: Sighting) -> Outcome:
         name = called(receiver)
-        if self._ignores_neighbors(receiver):
+        address = PortAddress(delivery.packet.destination, delivery.packet.ipv6, -1)
+        if all(own.ip != address.ip for own in addresses_in(receiver.addresses)):
             sentence = (
-                f"{name} does not answer for its address {self._path.plan.probe.target}: the guest is down, or has "
-                "another address"
+                f"{self._subject} is delivered to {name}, which would have to forward it to {address}, "
+                "and no reply returns"
             )
-            return Outcome(LOCATED, sentence, advice=f"check the network settings inside {name}")
-        sentence = f"the probe is delivered to {name}, which does not answer; the cause is {GUEST_CAUSES}"
+            return Outcome(UNLOCATED, sentence, advice=f"check the forwarding, the routes and the NAT rules in {name}")
+        if self._may_send and (outcome := self._asked_guest(receiver, address)):
+            return outcome
+        sentence = f"{self._subject} is delivered to {name}, which does not answer; the cause is {GUEST_CAUSES}"
         return Outcome(UNLOCATED, sentence, advice=f"capture inside {name}, and check its firewall and routes")
 
-    def _ignores_neighbors(self, receiver: LogicalPort) -> bool:
-        """Whether a guest on the sender's own switch and host leaves an ARP request unanswered.
-
-        OVN would answer that in its place.
-        """
-        plan = self._path.plan
+    def _asked_guest(self, receiver: LogicalPort, address: PortAddress) -> Outcome | None:
+        """The outcome if a guest does not answer for its address, or does so with another MAC address."""
+        name = called(receiver)
         vm = self._path.receivers[receiver]
-        is_neighbor = receiver.datapath == plan.sender.datapath and str(plan.next_hop) == str(plan.probe.target)
-        if self._vm is None or vm.device is None or not is_neighbor:
-            return False
-        entrance = vm.entrance._replace(in_port="controller", actions=f"output:{vm.entrance.in_port}")
-        trial = Trial(NeighborQuery(plan.probe.source, plan.probe.target), entrance, [vm.device.name])
-        self._session.run([trial], [vm.device], SHORT_WAITS_S)
+        trial = ask_guest(self._session, vm, address)
         self._session.steps.append(
             f"{trial.probe.title} straight to that device got {'its' if trial.reply else 'no'} reply"
         )
-        return trial.reply is None
+        if trial.reply:
+            return guest_fault(trial, receiver, name)
+        sentence = f"{name} does not answer for its address {address}: the guest is down, or has another address"
+        return Outcome(LOCATED, sentence, advice=f"check the network settings inside {name}")
 
     def _through(self, tunnel: Tunnel, size: int = 0) -> TunnelResult:
         """Test a tunnel alone. That needs the sender's port."""
@@ -183,7 +280,7 @@ class Locator:
         """The fault that the test of a tunnel has found. If it could not be tested, the one that this host shows."""
         if result.works or result.fault:
             return result.fault
-        return self._host.sending_fault(tunnel, has_left=has_left)
+        return self._host.sending_fault(tunnel, has_left=has_left, may_send=self._may_send)
 
     def _beyond_tunnel(self, tunnel: Tunnel) -> Outcome:
         result = self._through(tunnel)
@@ -192,10 +289,11 @@ class Locator:
         causes = [f"the switch of {tunnel.host}", self._causes_at_end()]
         if result.works:
             return self._unlocated(
-                f"the probe gets no reply, although the tunnel to {tunnel.host} works; the cause is {', '.join(causes)}"
+                f"{self._subject} gets no reply, although the tunnel to {tunnel.host} works; "
+                f"the cause is {', '.join(causes)}"
             )
         return self._unlocated(
-            f"the probe gets no reply; the cause is the tunnel to {tunnel.host}, {', '.join(causes)}"
+            f"{self._subject} gets no reply; the cause is the tunnel to {tunnel.host}, {', '.join(causes)}"
         )
 
     def _causes_at_end(self) -> str:
@@ -206,35 +304,33 @@ class Locator:
 
     def _beyond_uplink(self, departure: Sighting) -> Outcome:
         where = self._path.where_to(departure)
-        links = list({link.neighbor: link for link in self._path.links()}.values())
+        uplink = self._path.uplink_at(departure)
+        if uplink and (fault := self._host.shared_address(uplink)):
+            return self._found(fault)
+        links = list({link.neighbor: link for link in self._path.links()}.values()) if self._may_send else []
         works = bool(links)
         for link in links:
             result = probe_link(self._session, link)
-            if fault := result.fault or self._fault_behind(link):
+            if fault := result.fault or second_owner(self._session, link):
                 return self._found(fault)
             if result.works:
                 self._session.steps.append(f"{link.neighbor} answers for its MAC address on {link.uplink.title}")
             works = works and result.works
         if not works:
             return self._unlocated(
-                f"the probe is {where}, and gets no reply; the cause is the physical network, or the target itself"
+                f"{self._subject} is {where}, and gets no reply; "
+                "the cause is the physical network, or the target itself"
             )
         if links[0].neighbor.ip == departure.packet.destination:
             sentence = f"{links[0].neighbor} is on the physical network, but does not answer the probe"
             return self._unlocated(
                 f"{sentence}; the cause is its own firewall, its route back, or a filter in the network"
             )
-        sentence = f"the probe gets to the next hop {links[0].neighbor}, and no reply returns"
+        sentence = f"{self._subject} gets to the next hop {links[0].neighbor}, and no reply returns"
         outcome = self._unlocated(
             f"{sentence}; the cause is a route, NAT rule or firewall there or further on, or the target itself"
         )
         return outcome._replace(advice=f"capture on {links[0].neighbor}, and check its routes and filters")
-
-    def _fault_behind(self, link: Link) -> Fault | None:
-        """A fault that loses packets although the neighbor answers."""
-        is_forwarded = link.neighbor.ip != self._path.plan.probe.target.ip
-        fault = self._host.forwarding_fault(str(link.neighbor)) if is_forwarded else None
-        return fault or second_owner(self._session, link)
 
     # A large probe
 
@@ -242,15 +338,21 @@ class Locator:
         """The hop that loses a large probe, although small ones are answered. None if no single hop does."""
         path = self._path
         size = trial.probe.size
-        for port, vm in path.receivers.items():
-            if fault := narrow_device(called(port), vm, size):
-                return self._found(fault)
+        if outcome := self.narrow_port(size):
+            return outcome
         departure = path.departure(trial.requests)
         tunnel = path.tunnel_at(departure) if departure else path.next_tunnel()
         if tunnel and (fault := self._narrow_tunnel(tunnel, trial)):
             return self._found(fault)
         for link in path.links():
             if fault := _narrow_card(link.uplink, size) or self._narrow_link(link, trial.probe):
+                return self._found(fault)
+        return None
+
+    def narrow_port(self, size: int) -> Outcome | None:
+        """The outcome if packets of a size do not fit through the device of a receiver on this host."""
+        for port, vm in self._path.receivers.items():
+            if fault := narrow_device(called(port), vm, size):
                 return self._found(fault)
         return None
 

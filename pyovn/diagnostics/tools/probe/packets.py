@@ -14,7 +14,7 @@ from typing import NamedTuple
 from pyovn.diagnostics.model.network.addresses import PortAddress, text_of
 from pyovn.diagnostics.tools.probe.headers import ARP, Headers, quoted
 from pyovn.packet import arp, dhcp4, dns, ethernet, icmp4, icmp6, ipv4, ipv6, tcp, udp
-from pyovn.packet.address import format_ipv4
+from pyovn.packet.address import format_ipv4, link_local
 from pyovn.packet.checksum import checksum, pseudo_header
 from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, TCP, UDP
 from pyovn.packet.malformed import Malformed
@@ -75,6 +75,9 @@ class Probe(ABC):
     size: int = 0
     """The length of the IP packet; 0 for a small one."""
 
+    subject = "the probe"
+    """Its name in the sentences about a loss."""
+
     @property
     @abstractmethod
     def title(self) -> str: ...
@@ -123,22 +126,37 @@ class Probe(ABC):
 
     def _error_in(self, packet: Headers, protocol: int, port_offset: int) -> Reply | None:
         """The ICMP error about this probe, whose L4 header has the source port at an offset."""
-        if packet.protocol != ICMP or not self._is_to_sender(packet):
-            return None
-        kind = packet.number(0, 1)
-        code = packet.number(1, 1)
-        is_too_big = kind == icmp6.TOO_BIG if packet.ipv6 else (kind, code) == (icmp4.UNREACHABLE, 4)
-        if not is_too_big and (packet.ipv6, kind) not in _ERRORS:
-            return None
-        original = quoted(packet)
+        error = icmp_error_in(packet) if self._is_to_sender(packet) else None
+        original = quoted(packet) if error else None
         if original is None or original.protocol != protocol or original.number(port_offset) != self.port:
             return None
-        sender = text_of(packet.source, ipv6=packet.ipv6)
-        if is_too_big:
-            mtu = packet.number(6)
-            return Reply(ReplyKind.TOO_BIG, f"an ICMP error from {sender}: the MTU is {mtu}", mtu)
-        reason = _ERRORS[packet.ipv6, kind].get(code, "prohibited")
-        return Reply(ReplyKind.ERROR, f"an ICMP error from {sender}: {reason}")
+        return error
+
+
+def icmp_error_in(packet: Headers) -> Reply | None:
+    """The ICMP error that a packet is, whichever packet it quotes."""
+    if packet.protocol != ICMP:
+        return None
+    kind = packet.number(0, 1)
+    code = packet.number(1, 1)
+    sender = text_of(packet.source, ipv6=packet.ipv6)
+    is_too_big = kind == icmp6.TOO_BIG if packet.ipv6 else (kind, code) == (icmp4.UNREACHABLE, 4)
+    if is_too_big:
+        mtu = packet.number(6)
+        return Reply(ReplyKind.TOO_BIG, f"an ICMP error from {sender}: the MTU is {mtu}", mtu)
+    if (packet.ipv6, kind) not in _ERRORS:
+        return None
+    reason = _ERRORS[packet.ipv6, kind].get(code, "prohibited")
+    return Reply(ReplyKind.ERROR, f"an ICMP error from {sender}: {reason}")
+
+
+def anonymous(mac: int, *, ipv6: bool) -> PortAddress:
+    """The source of a `NeighborQuery` that claims no address.
+
+    An ARP request from 0.0.0.0 changes no neighbor's cache (RFC 5227). A solicitation from :: would be answered to all
+    nodes.
+    """
+    return PortAddress(link_local(mac) if ipv6 else 0, ipv6, -1, mac)
 
 
 def has_wrong_checksum(packet: Headers) -> bool:

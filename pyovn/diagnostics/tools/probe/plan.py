@@ -5,15 +5,16 @@ It refuses every question for which a probe would not be safe.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import NamedTuple
+from collections.abc import Callable, Sequence
+from typing import NamedTuple, TypeAlias
 from zlib import crc32
 
 from pyovn.core.number import whole_number
 from pyovn.core.value import replace
+from pyovn.diagnostics.engine.explain.answer import with_entry
 from pyovn.diagnostics.engine.explain.dhcp import DHCP_REQUESTS
 from pyovn.diagnostics.engine.explain.question import Question
-from pyovn.diagnostics.engine.explain.traces import traced
+from pyovn.diagnostics.engine.explain.traces import trace_paths, traced
 from pyovn.diagnostics.engine.reach.parties import member_of
 from pyovn.diagnostics.engine.reach.traffic import CLIENT_PORT
 from pyovn.diagnostics.model.database.ports import LogicalPort
@@ -21,6 +22,7 @@ from pyovn.diagnostics.model.endpoints.lookup import End, guest_addresses
 from pyovn.diagnostics.model.network.addresses import UNKNOWN_MAC, PortAddress, address_of, allowed_by, mac_in
 from pyovn.diagnostics.model.network.errors import Unclear
 from pyovn.diagnostics.model.outside.leases import with_options
+from pyovn.diagnostics.tools.probe.conversation import can_be_watched, conversation_of
 from pyovn.diagnostics.tools.probe.packets import NAME_SERVERS, DhcpDiscover, DhcpSolicit, DnsQuery, Ping, Probe, Syn
 from pyovn.logical.uses import action_uses
 from pyovn.packet import dns
@@ -29,12 +31,15 @@ from pyovn.packet.flow import ICMP, TCP, UDP
 
 SENDING_KINDS = ("", "localport")
 """The types of the ports from which a probe can start."""
+USE_CAPTURE = "--capture instead waits for a packet that you send"
+Trace: TypeAlias = Callable[[Question], list[Question]]
 
 
 class Plan(NamedTuple):
     """A probe between two endpoints."""
 
     sender: LogicalPort
+    """The port by which the first packet enters the logical network."""
     probe: Probe
     """It still lacks its source port and the next hop's MAC address."""
     attempts: Sequence[Question]
@@ -80,15 +85,16 @@ def sending_port(question: Question) -> LogicalPort:
     network = question.network
     port = start.port
     if port is None or port.kind not in SENDING_KINDS:
-        raise Unclear(f"--probe sends from the port of a VM, and {start.name} is none")
+        raise Unclear(f"--probe sends from the port of a VM, and {start.name} is none; {USE_CAPTURE}")
     if start.is_guessed or mac_in((*port.addresses, *port.security)) == UNKNOWN_MAC:
-        raise Unclear(f"--probe uses only the VM's own addresses, and the databases do not have those of {start.name}")
+        reason = f"--probe uses only the VM's own addresses, and the databases do not have those of {start.name}"
+        raise Unclear(f"{reason}; name one as {start.key}@ADDRESS, and use --capture")
     own = {*guest_addresses(network, port), *(str(each) for each in allowed_by(port.security) if not each.has_subnet)}
     if virtual := network.port(start.key):
         own.update(guest_addresses(network, virtual))
     for address in start.addresses:
         if address not in own:
-            raise Unclear(f"--probe uses only the VM's own addresses, and {address} is none of them")
+            raise Unclear(f"--probe uses only the VM's own addresses, and {address} is none of them; {USE_CAPTURE}")
     return port
 
 
@@ -98,7 +104,7 @@ def check_traffic(question: Question) -> None:
     if kind.number not in (ICMP, TCP) and (kind.number, kind.port) != (UDP, dns.PORT):
         raise Unclear(
             f"--probe cannot send {kind}, which has no harmless request with a known reply; "
-            "it sends icmp, tcp/PORT and udp/53"
+            f"it sends icmp, tcp/PORT and udp/53; {USE_CAPTURE}"
         )
     if kind.number != ICMP and kind.source_port != CLIENT_PORT:
         raise Unclear("--probe chooses a free source port itself; leave it out")
@@ -111,11 +117,7 @@ def plan_for(question: Question, name: str = "", record_type: int = NAME_SERVERS
     """
     sender = sending_port(question)
     check_traffic(question)
-    if question.goal.is_guessed:
-        raise Unclear(f"the databases have no address of {question.goal.name}; give it as {question.goal.key}@ADDRESS")
-    if not question.families:
-        raise Unclear(f"{question.start.name} and {question.goal.name} have no address family in common")
-    attempts = _of_best_family(question)
+    attempts = _attempts(question, traced)
     first = attempts[0]
     ipv6 = first.ipv6
     source = member_of(first.start, first.start.family(ipv6=ipv6)[0], sender).address
@@ -129,9 +131,32 @@ def plan_for(question: Question, name: str = "", record_type: int = NAME_SERVERS
     return Plan(sender, probe, attempts)
 
 
-def _of_best_family(question: Question) -> list[Question]:
+def plan_to_watch(question: Question) -> Plan | None:
+    """The plan for `--capture`. None if the sender has no way into the logical network. Raises `Unclear`."""
+    if not can_be_watched(question.traffic.number):
+        raise Unclear(
+            f"--capture cannot recognize the replies to {question.traffic}; it watches icmp, tcp, udp and sctp"
+        )
+    if question.start.is_guessed:
+        raise Unclear(
+            f"the databases have no address of {question.start.name}; give it as {question.start.key}@ADDRESS"
+        )
+    attempts = _attempts(question, lambda each: trace_paths(with_entry(each)))
+    there = attempts[0].there
+    return Plan(there.port, conversation_of(attempts), attempts) if there else None
+
+
+def _attempts(question: Question, trace: Trace) -> list[Question]:
+    if question.goal.is_guessed:
+        raise Unclear(f"the databases have no address of {question.goal.name}; give it as {question.goal.key}@ADDRESS")
+    if not question.families:
+        raise Unclear(f"{question.start.name} and {question.goal.name} have no address family in common")
+    return _of_best_family(question, trace)
+
+
+def _of_best_family(question: Question, trace: Trace) -> list[Question]:
     """The traces of the first address family in which the reply returns, or else of the first."""
-    by_family = [traced(replace(question, goal=_in_family(question.goal, ipv6=ipv6))) for ipv6 in question.families]
+    by_family = [trace(replace(question, goal=_in_family(question.goal, ipv6=ipv6))) for ipv6 in question.families]
     for attempts in by_family:
         if any(each.back and each.back.arrived for each in attempts):
             return attempts

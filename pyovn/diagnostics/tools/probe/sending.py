@@ -9,6 +9,7 @@ from pyovn.core.listing import counted, some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.machines import duplicate_addresses
 from pyovn.diagnostics.engine.explain.guest_doubts import second_interfaces
+from pyovn.diagnostics.engine.explain.own_link import lacks_gateway, missing_gateway
 from pyovn.diagnostics.engine.explain.result import Answer
 from pyovn.diagnostics.engine.explain.verdict import NO, YES
 from pyovn.diagnostics.model.network.errors import CannotCheck
@@ -17,6 +18,7 @@ from pyovn.diagnostics.tools.probe.local_path import LocalPath
 from pyovn.diagnostics.tools.probe.locating import Locator, narrow_device
 from pyovn.diagnostics.tools.probe.outcome import ANSWERED, LOCATED, UNLOCATED, Outcome, located
 from pyovn.diagnostics.tools.probe.packets import DnsQuery, NeighborQuery, Ping, Probe, Reply, ReplyKind, Syn
+from pyovn.diagnostics.tools.probe.sender_check import sender_fault
 from pyovn.diagnostics.tools.probe.session import SHORT_WAITS_S, Exchange, Session, Trial, from_vm
 
 LAST_WAIT_S = 0.4
@@ -44,7 +46,7 @@ class Sender:
         self._vm = vm
         self._predicted = predicted
         self._size = size
-        self._devices = {device_of(vm), *path.devices}
+        self._devices = {device_of(vm), *path.all_devices}
         self._locator = Locator(session, path, vm, should_pass=predicted.reached)
         self._probe = path.plan.probe
         """The probe, with the next hop's MAC address once that is known."""
@@ -68,6 +70,8 @@ class Sender:
         exchange = self._session.run([resolving], self._devices)
         if resolving.reply is None:
             self._note(resolving, f" for {next_hop}")
+            if outcome := self._without_gateway():
+                return outcome
             outcome = Outcome() if self._predicted.verdict is NO else self._locator.unresolved(resolving)
             exchange.send([LAST_WAIT_S])
             if resolving.reply is None:
@@ -78,6 +82,18 @@ class Sender:
             f"these packets had the addresses of {self._predicted.source}, whose guest receives any replies"
         )
         return outcome
+
+    def _without_gateway(self) -> Outcome | None:
+        """The outcome if the target is not on the sender's link, and the databases name no gateway."""
+        question = self._plan.question
+        there = question.there
+        if there is None or self._predicted.verdict is NO or not lacks_gateway(question, there):
+            return None
+        source = self._predicted.source
+        sentence = (
+            f"{self._probe.target} is no neighbor of {source}, and the databases do not show the gateway of {source}"
+        )
+        return Outcome(UNLOCATED, sentence, missing=missing_gateway(there))
 
     def _trial(self, size: int) -> Trial:
         attempts = self._plan.attempts
@@ -123,7 +139,12 @@ class Sender:
             return self._unless_other_paths_work(outcome, self._size)
         if self._is_contested():
             return Outcome()
-        return self._failure_of_other_paths(trial.reply) or self._failure_at_full_size(trial.reply) or outcome
+        failure = self._failure_of_other_paths(trial.reply) or self._failure_at_full_size(trial.reply)
+        return (
+            failure
+            or sender_fault(self._session, self._vm, self._plan.sender, trial, self._predicted.source)
+            or outcome
+        )
 
     def _loss_of(self, trial: Trial, exchange: Exchange) -> Outcome:
         """Locate the loss of the first probe, and then send it once more: a router may have been busy resolving its
@@ -210,6 +231,8 @@ class Sender:
 
     def _is_contested(self) -> bool:
         """Whether two machines claim an address or a port of the path, so that the next packet may fare differently."""
+        if any(map(self._session.host.shared_address, self._path.uplinks)):
+            return True
         return any(any(duplicate_addresses(each)) or any(second_interfaces(each)) for each in self._plan.attempts)
 
     # Several backends or routes

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from pyovn.diagnostics.model.network.errors import CannotCheck
 from pyovn.diagnostics.tools.probe.headers import Headers, headers_of, tunneled
-from pyovn.diagnostics.tools.probe.host import Capture, Entrance, Frame, Pattern, ProbeHost, VmPort, Watched
+from pyovn.diagnostics.tools.probe.host import Capture, Entrance, Field, Frame, Pattern, ProbeHost, VmPort, Watched
 from pyovn.diagnostics.tools.probe.packets import Probe, Reply, ReplyKind, Syn, has_wrong_checksum
 from pyovn.packet import icmp6
 from pyovn.packet.flow import ETH_ARP
@@ -27,9 +27,10 @@ _MARK_OFFSETS = range(38, 164, 2)
 """The offsets that a mark can have: from the L4 header of a plain IPv4 frame, to that of IPv6 in a tagged
 IPv6 tunnel.
 """
-_NEIGHBOR_PATTERNS = (
-    *(Pattern(offset, ETH_ARP) for offset in (12, 16)),
-    *(Pattern(offset, kind << 8) for offset in (54, 58) for kind in (icmp6.NEIGHBOR_SOLICIT, icmp6.NEIGHBOR_ADVERT)),
+_DISCOVERY_TYPES = frozenset({icmp6.NEIGHBOR_SOLICIT << 8, icmp6.NEIGHBOR_ADVERT << 8})
+_NEIGHBOR_FIELDS = (
+    *(Field(offset, frozenset({ETH_ARP})) for offset in (12, 16)),
+    *(Field(offset, _DISCOVERY_TYPES) for offset in (54, 58)),
 )
 
 
@@ -41,6 +42,11 @@ class Sighting(NamedTuple):
     packet: Headers
     outer: Headers | None
     """The tunnel's headers, if the packet is inside one."""
+
+    def shortened(self, length: int) -> Sighting:
+        """Without the bytes that follow the first ones after each IP header."""
+        outer = self.outer and self.outer._replace(body=self.outer.body[:length])
+        return self._replace(packet=self.packet._replace(body=self.packet.body[:length]), outer=outer)
 
 
 def sighting_of(frame: Frame) -> Sighting | None:
@@ -54,10 +60,10 @@ def sighting_of(frame: Frame) -> Sighting | None:
 
 def patterns_for(probes: Collection[Probe]) -> list[Pattern]:
     """The patterns by which a capture finds some probes and their replies among the other traffic."""
-    marks = sorted({mark for probe in probes for mark in probe.marks})
+    marks = frozenset(mark for probe in probes for mark in probe.marks)
     if not marks:
-        return list(_NEIGHBOR_PATTERNS)
-    return [Pattern(offset, mark) for offset in _MARK_OFFSETS for mark in marks]
+        return [(field,) for field in _NEIGHBOR_FIELDS]
+    return [(Field(offset, marks),) for offset in _MARK_OFFSETS]
 
 
 @dataclass(eq=False)

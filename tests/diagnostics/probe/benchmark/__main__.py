@@ -30,6 +30,9 @@ PATHS = {
     "vlan": [Traffic("p1", VMS["p2"].addresses[0], kind) for kind in KINDS],
     "dns": [Traffic("vm1", "www.example.org", "dns")],
     "metadata": [Traffic("vm1", METADATA, "metadata")],
+    "host": [Traffic("node", VMS["vm2"].addresses[0], kind) for kind in KINDS],
+    "flat": [Traffic("p3", "172.16.0.1", kind) for kind in KINDS],
+    "local": [Traffic("vm3", VMS["vm2"].addresses[0], kind) for kind in KINDS],
     "late": [Traffic("vm1", VMS["late"].addresses[0], kind) for kind in KINDS],
 }
 CAUSE = "cause"
@@ -134,7 +137,8 @@ def run_fault(site, name, random, keys):
 
 def examine_healthy(site, random):
     """The records of one question for each path and host, and of `pyovn doctor` on both hosts."""
-    questions = [random.choice(PATHS[path]) for path in ("overlay", "overlay", "gateway", "vlan", "dns", "metadata")]
+    paths = ("overlay", "overlay", "gateway", "vlan", "dns", "metadata", "host", "flat")
+    questions = [random.choice(PATHS[path]) for path in paths]
     questions += (
         Traffic("vm2", "internet", random.choice(KINDS)),
         Traffic("vm3", VMS["vm1"].addresses[1], random.choice(KINDS)),

@@ -2,12 +2,13 @@
 
 from typing import NamedTuple
 
-from tests.diagnostics.probe.benchmark.site import DNS_SERVER, WIRES
+from tests.diagnostics.probe.benchmark.site import DNS_SERVER, HOST_ROUTE, VMS, WIRES
 
 PROVIDER = "provider networks"
 TUNNELS = "tunnels"
 MTUS = "MTUs"
 SERVICES = "DNS and metadata"
+HOSTS = "the host's switch and stack, and guests"
 IDENTITY = "identity and certificates"
 
 
@@ -81,6 +82,28 @@ FORGET_ROUTER = ("outside", "ip neighbor flush dev eth0 nud all")
 PLAIN = ("n2", "ovs-vsctl del-ssl -- set Open_vSwitch . external_ids:ovn-remote=tcp:192.168.0.1:6642")
 SECURE = "set Open_vSwitch . external_ids:ovn-remote=ssl:192.168.0.1:6645"
 UNPLUG = ("n2", "ovs-vsctl remove Interface t-late external_ids iface-id")
+AS_NEXT_HOP = [
+    ("outside", "ip address add 172.16.9.1/24 dev eth0; ip route add 172.16.0.10 via 172.16.9.2"),
+    ("n1", "sysctl -w net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.br-ex.send_redirects=0"),
+    ("n1", "ip address add 172.16.0.254/24 dev br-ex; ip address add 172.16.9.2/24 dev br-ex; ip link set br-ex up"),
+    ("n1", "ip route add 1.1.1.1 via 172.16.9.1"),
+    ("n1", "ovn-nbctl --wait=hv lr-route-add r1 1.1.1.1/32 172.16.0.254"),
+]
+NO_LONGER_NEXT_HOP = [
+    ("n1", "ovn-nbctl --wait=hv lr-route-del r1 1.1.1.1/32; ip address flush dev br-ex; ip link set br-ex down"),
+    ("outside", "ip route del 172.16.0.10; ip address del 172.16.9.1/24 dev eth0"),
+]
+SECOND_ADDRESSES = "'02:00:00:00:02:77 10.0.2.77'"
+SECOND_CARD = [
+    ("n1", f"ovn-nbctl lsp-add db second -- lsp-set-addresses second {SECOND_ADDRESSES}"),
+    ("n1", f"ovn-nbctl lsp-set-port-security second {SECOND_ADDRESSES}"),
+    ("n2", "ip link add t-second up type veth peer name eth1 address 02:00:00:00:02:77 netns vm2"),
+    ("n2", "ovs-vsctl add-port br-int t-second -- set Interface t-second external_ids:iface-id=second"),
+    ("n2", "ip -n vm2 link set eth1 up; ip -n vm2 address add 10.0.2.77/24 dev eth1"),
+    ("n2", "ip -n vm2 neighbor replace 10.0.2.1 lladdr 02:00:0a:00:02:01 dev eth1 nud permanent"),
+    ("n2", f"ip -n vm2 route add {VMS['vm3'].addresses[0]} via 10.0.2.1 dev eth1"),
+    ("n1", "ovn-nbctl --wait=hv sync"),
+]
 
 FAULTS = {
     "VLAN missing on the wire": on_wire(PROVIDER, "vlan", "vlan id 100 drop", hop=SILENT_NEIGHBOR),
@@ -148,33 +171,80 @@ FAULTS = {
     "host is the next hop and does not forward": Fault(
         PROVIDER,
         "gateway",
-        [
-            ("outside", "ip address add 172.16.9.1/24 dev eth0; ip route add 172.16.0.10 via 172.16.9.2"),
-            (
-                "n1",
-                (
-                    "sysctl -w net.ipv4.ip_forward=0 net.ipv4.conf.all.send_redirects=0 "
-                    "net.ipv4.conf.br-ex.send_redirects=0"
-                ),
-            ),
-            (
-                "n1",
-                (
-                    "ip address add 172.16.0.254/24 dev br-ex; ip address add 172.16.9.2/24 dev br-ex; "
-                    "ip link set br-ex up"
-                ),
-            ),
-            ("n1", "ip route add 1.1.1.1 via 172.16.9.1"),
-            ("n1", "ovn-nbctl --wait=hv lr-route-add r1 1.1.1.1/32 172.16.0.254"),
-        ],
-        [
-            (
-                "n1",
-                "ovn-nbctl --wait=hv lr-route-del r1 1.1.1.1/32; ip address flush dev br-ex; ip link set br-ex down",
-            ),
-            ("outside", "ip route del 172.16.0.10; ip address del 172.16.9.1/24 dev eth0"),
-        ],
+        [*AS_NEXT_HOP, ("n1", "sysctl -w net.ipv4.ip_forward=0")],
+        NO_LONGER_NEXT_HOP,
         r"is the next hop 172\.16\.0\.254, but does not forward",
+    ),
+    "host is the next hop and its forward chain drops": Fault(
+        HOSTS,
+        "gateway",
+        [*AS_NEXT_HOP, ("n1", "sysctl -w net.ipv4.ip_forward=1"), ("n1", firewall("forward", "policy drop")[0])],
+        [("n1", firewall("forward", "")[1]), *NO_LONGER_NEXT_HOP],
+        "firewall of n1 does not forward .* chain forward",
+    ),
+    "stale port number in the provider bridge": on(
+        "n1",
+        HOSTS,
+        "gateway",
+        (
+            "ovs-ofctl add-flow br-ex priority=100,ip,nw_dst=1.1.1.1,actions=output:77",
+            "ovs-ofctl --strict del-flows br-ex priority=100,ip,nw_dst=1.1.1.1",
+        ),
+        "bridge br-ex of n1 drops the probe: .*Nonexistent output port",
+    ),
+    "provider bridge keeps the replies": on(
+        "n1",
+        HOSTS,
+        "gateway",
+        (
+            "ovs-ofctl add-flow br-ex 'priority=100,ip,nw_src=1.1.1.1,actions=ct(zone=64000,table=1)'",
+            "ovs-ofctl --strict del-flows br-ex priority=100,ip,nw_src=1.1.1.1",
+        ),
+        "bridge br-ex of n1 drops the reply to the probe: no flow of its table 1",
+    ),
+    "host has the router's address": Fault(
+        HOSTS,
+        "gateway",
+        [
+            ("n1", "ip link set br-ex up; ip address add 172.16.0.10/24 dev br-ex"),
+            # The two take turns in the gateway's cache. Keep the host's turn.
+            ("outside", "ip neighbor replace 172.16.0.10 lladdr BRIDGE_MAC dev eth0 nud permanent"),
+        ],
+        [("n1", "ip address flush dev br-ex; ip link set br-ex down"), FORGET_ROUTER],
+        r"device br-ex has the address 172\.16\.0\.10 of r1-outside",
+    ),
+    "host lacks the route for its own port": on(
+        "n1", HOSTS, "host", (f"ip route del {HOST_ROUTE}", f"ip route replace {HOST_ROUTE}"), "n1 has no route to"
+    ),
+    "host's firewall drops its own packets": on(
+        "n1", HOSTS, "host", firewall("output", "oifname ovn0 drop"), "firewall of n1 drops .* chain output"
+    ),
+    "host's own port is down": on(
+        "n1",
+        HOSTS,
+        "host",
+        ("ip link set ovn0 down; sleep 1", f"ip link set ovn0 up; ip route replace {HOST_ROUTE}"),
+        "the device ovn0 of node is down",
+    ),
+    "sender has no address": on(
+        "n1",
+        HOSTS,
+        "flat",
+        (
+            "ip -n p3 -4 address flush eth0",
+            "ip -n p3 address add 172.16.0.23/24 dev eth0; ip -n p3 route add default via 172.16.0.1",
+        ),
+        r"p3 does not answer for its address 172\.16\.0\.23",
+    ),
+    "target answers by its other card": Fault(
+        HOSTS,
+        "local",
+        SECOND_CARD,
+        [("n2", "ovs-vsctl del-port t-second; ip link del t-second"), ("n1", "ovn-nbctl --wait=hv lsp-del second")],
+        "reply comes back by another way, on t-second.* port security",
+    ),
+    "no ovn-remote": cut_off(
+        [("n2", "ovs-vsctl remove Open_vSwitch . external_ids ovn-remote")], [PLAIN], "ovn-remote is not set"
     ),
     "firewall behind the gateway": on(
         "outside", PROVIDER, "internet", firewall("input", "ip daddr 1.1.1.1 drop"), hop=BEYOND_GATEWAY

@@ -3,6 +3,9 @@ them.
 
 vm1, meta on n1 ─ web ─ r1 ─ db ─ vm2 on n2       p1 on n1, p2 on n2 ─ VLAN 100
 vm3 on n2       ─┘      └─ outside (gateway n1) ─ 172.16.0.1, which also has 1.1.1.1 and the DNS server 172.16.0.53
+
+`node` is the port of n1 itself on `web`, and `p3` on n1 is on the network `outside`, with a gateway that OVN does not
+know.
 """
 
 import json
@@ -18,6 +21,7 @@ GUEST = f"{sys.executable} -I -S {Path(__file__).with_name('guest.py')}"
 WIRES = "the wires"
 METADATA = "169.254.169.254"
 DNS_SERVER = "172.16.0.53"
+HOST_ROUTE = "10.0.2.0/24 via 10.0.1.1"
 PATIENCE_S = 60
 QUIET = ">/dev/null 2>&1 </dev/null"
 
@@ -46,6 +50,8 @@ VMS = {
     "meta": Vm("n1", "web", "10.0.1", 99),
     "p1": Vm("n1", "vlan", "172.16.5", 21),
     "p2": Vm("n2", "vlan", "172.16.5", 22),
+    "p3": Vm("n1", "flat", "172.16.0", 23),
+    "node": Vm("n1", "web", "10.0.1", 50),
 }
 
 
@@ -79,8 +85,11 @@ class Site:
         net.switch("web", "10.0.1.0/24", "fd00:1::/64")
         net.switch("db", "10.0.2.0/24", "fd00:2::/64")
         net.switch("vlan", "172.16.5.0/24")
+        net.nbctl("ls-add", "flat", "--", "lsp-add-localnet-port", "flat", "flat-wire", "outside")
         net.router("r1", "web", "db", outside="172.16.0.10/24", gateway="n1")
         self.run("outside", f"ip address add 1.1.1.1/32 dev lo && ip address add {DNS_SERVER}/24 dev eth0")
+        # Like a router, it answers ARP only for the addresses of its own link.
+        self.run("outside", "sysctl -w net.ipv4.conf.all.arp_ignore=1")
         self.run("outside", f"ethtool -K eth0 {self._offloads}")
         self._add_ports()
         for name, vm in VMS.items():
@@ -116,7 +125,16 @@ class Site:
         rules.append("acl-add guests to-lport 10 'outport == @guests && ip' drop")
         self.run("n1", "ovn-nbctl -- " + " -- ".join(rules))
 
+    def _plug_host(self, name, vm):
+        settings = f"""type=internal 'mac="{vm.mac}"' external_ids:iface-id={name}"""
+        self.run(vm.host, f"ovs-vsctl add-port br-int ovn0 -- set Interface ovn0 {settings}")
+        self.run(vm.host, f"ip link set ovn0 address {vm.mac} up && ip address add {vm.addresses[0]}/24 dev ovn0")
+        self.run(vm.host, f"ip route add {HOST_ROUTE}")
+
     def _start(self, name, vm):
+        if name == "node":
+            self._plug_host(name, vm)
+            return
         lines = [
             f"ip netns add {name}",
             f"ip link add t-{name} up type veth peer name eth0 address {vm.mac} netns {name}",
@@ -147,8 +165,9 @@ class Site:
         names["ENDPOINT"] = "br-phy" if self.is_in_userspace else "ens3"
         names["START_DNS"] = f"{GUEST} dns {DNS_SERVER} {QUIET} & echo $! >/run/tmp/dns.pid"
         names["START_METADATA"] = f"ip netns exec meta {GUEST} echo {QUIET} & echo $! >/run/tmp/meta.pid"
-        if "CARD_MAC" in line:
-            names["CARD_MAC"] = self.run("n1", "cat /sys/class/net/eth1/address").strip()
+        for name, device in (("CARD_MAC", "eth1"), ("BRIDGE_MAC", "br-ex")):
+            if name in line:
+                names[name] = self.run("n1", f"cat /sys/class/net/{device}/address").strip()
         for name, value in names.items():
             line = line.replace(name, value)
         return line
@@ -178,6 +197,8 @@ class Site:
             line = f"{GUEST} resolve {server} {target}"
         else:
             line = f"{GUEST} fetch {address}"
+        if sender == "node":
+            return not self.net.sh(VMS[sender].host, line).status
         forget = f"ip -n {sender} route flush cache; ip -6 -n {sender} route flush cache"
         return not self.net.sh(VMS[sender].host, f"{forget}; ip netns exec {sender} {line}").status
 
@@ -197,13 +218,17 @@ class Site:
 
     def follow(self, traffic, host):
         """The answer of the same command on a host that waits while the probe is sent again."""
-        line = (
-            f"{PYOVN} why --json --probe {traffic.question} >/run/tmp/answer 2>/run/tmp/errors </dev/null; "
-            "touch /run/tmp/ended"
-        )
+        return self._while_waiting(f"--probe {traffic.question}", host, lambda: self.probe(traffic))
+
+    def capture(self, question, host, place, line):
+        """The answer of `pyovn why --capture` on a host, while a command line runs in some place."""
+        return self._while_waiting(f"--capture {question}", host, lambda: self.net.sh(place, line))
+
+    def _while_waiting(self, words, host, send):
+        line = f"{PYOVN} why --json {words} >/run/tmp/answer 2>/run/tmp/errors </dev/null; touch /run/tmp/ended"
         self.run(host, f"rm -f /run/tmp/errors /run/tmp/ended; ({line}) {QUIET} &")
         self._await(host, "grep -qs waiting /run/tmp/errors || [ -e /run/tmp/ended ]")
-        self.probe(traffic)
+        send()
         self._await(host, "[ -e /run/tmp/ended ]")
         return _answer(self.run(host, "cat /run/tmp/answer"), self.run(host, "cat /run/tmp/errors"))
 

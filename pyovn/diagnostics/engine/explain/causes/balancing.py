@@ -13,6 +13,7 @@ from pyovn.diagnostics.engine.explain.causes.owners import balancer_title
 from pyovn.diagnostics.engine.explain.causes.permissions import by_stateless
 from pyovn.diagnostics.engine.explain.causes.route_commands import destination_of
 from pyovn.diagnostics.engine.explain.external_router import RoutedBack, routed_back
+from pyovn.diagnostics.engine.explain.own_link import lacks_gateway, missing_gateway
 from pyovn.diagnostics.engine.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.reach.values import OUTPORT
@@ -425,6 +426,9 @@ def _why_not_applied(question: Question, leg: Leg, row: nb.LoadBalancer) -> Faul
         remedy = nbctl("lr-lb-add", Blank("ROUTER"), question.balancer_name(row))
         return Fault(f"{fact}, which no router on the sender's switch has", culprit, (remedy,))
     unanswered = Fault(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", culprit)
+    if not leg.resolved and lacks_gateway(question, leg):
+        sentence = f"{fact}, and the databases do not show the gateway to which {called(leg.port)} sends such packets"
+        return Fault(sentence, fate=Fate.PERHAPS_LOST, missing=missing_gateway(leg))
     if not leg.resolved and not datapath.is_router:
         return unanswered
 
