@@ -189,7 +189,8 @@ check-compiled: $(VENV)/.developing system  ## Test the compiled modules
 fuzz-compiled: $(VENV)/.developing pure  ## Fuzz the compiled switch under AddressSanitizer
 	CFLAGS=-fsanitize=address LDFLAGS=-fsanitize=address PYOVN_OPT_LEVEL=0 $(MAKE) compiled
 	LD_PRELOAD=$$($(CC) -print-file-name=libasan.so) ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc PYOVN_SEEDS=40 \
-	    $(BIN)/python -m pytest tests/vswitch/test_words.py tests/vswitch/test_hostile_frames.py; status=$$?; $(MAKE) pure; exit $$status
+	    $(BIN)/python -m pytest tests/vswitch/test_words.py tests/vswitch/test_kernel_keys.py tests/vswitch/test_hostile_frames.py; \
+	    status=$$?; $(MAKE) pure; exit $$status
 
 lint: $(VENV)/.developing  ## Check style, formatting and types
 	$(BIN)/ruff check pyovn tests bench release setup.py tools/setup.py

@@ -48,15 +48,22 @@ COMPILED = {
     },
     "pyovn.compiled_switch": {
         "core": "compiled fair_queue",
-        "vswitch/model": "bits bridge changes classifier flow_table frozen_state ofproto port prefixes rule subtable",
+        "vswitch/model": (
+            "bits bridge changes classifier dp_ports flow_table frozen_state mac_learning ofproto port prefixes rule "
+            "subtable"
+        ),
         "vswitch/words": "fields index packet",
         "vswitch/xlate": (
-            "actions context fields ingress list_fields loads normal output pipeline prerequisites sampling selection "
-            "shortcuts snooping steps tags tracking translate"
+            "actions assignment context fields ingress list_fields loads normal output pipeline prerequisites sampling "
+            "selection shortcuts snooping steps tags tracking translate"
         ),
-        "vswitch/datapath": "counters idle learning megaflow megaflow_cache recirc revalidator upcalls",
+        "vswitch/tunnel": "fields",
+        "vswitch/datapath": (
+            "actions counters idle key_fields learning megaflow megaflow_cache overlap packet recirc revalidator "
+            "upcalls"
+        ),
         "vswitch/datapath/module": "actions datapath encoding flows key_shapes upcalls",
-        "vswitch/datapath/ebpf": "action_table datapath kernel_flows keys slots upcalls",
+        "vswitch/datapath/ebpf": "action_table actions datapath kernel_flows keys serving slots upcalls",
         "vswitch/host": "rx",
         "vswitch/conntrack": "entry prediction repetition validation",
         "vswitch/datapath/python": "exact_match headers rewriting",

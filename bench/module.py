@@ -95,9 +95,8 @@ def misses(net: Network) -> list[float]:
             flow = key_shapes.ParsedKey(key, 1).flow
             new = translate(ofproto, old.point, flow)[0]
             Encoder(kernel, flow.copy(), 1).encode(new.actions)
-            key_shapes.kernel_mask(key_shapes.shape_of(key, 1), new.mask, is_first_pass=not old.point.recirc_id).apply(
-                key
-            )
+            mask = key_shapes.kernel_mask(key_shapes.shape_of(key, 1), new.mask, not old.point.recirc_id)
+            mask.digest(key)
         seconds.append((time.process_time() - began) / ROUNDS)
     return seconds
 

@@ -12,9 +12,9 @@ from pyovn.openflow.fields import FIELDS, Field, Subfield
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import TypeAlias
+    from typing import Final, TypeAlias
 
-THIS_TABLE = 0xFF
+THIS_TABLE: Final = 0xFF
 """The value of `table` in `Resubmit` and `Ct` if none is given."""
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
+    from typing import Final
 
     Names = Mapping[int, str] | None
     """The names of ports and tables, for printing and parsing. A port's key is its number; a table's key is its number
@@ -17,18 +18,18 @@ if TYPE_CHECKING:
 
 TABLE_NAMES = 1 << 16
 
-MAX = 0xFF00
+MAX: Final = 0xFF00
 """The start of the reserved range: ordinary ports have lower numbers."""
 
-UNSET = 0xFFF7
-IN_PORT = 0xFFF8
-TABLE = 0xFFF9
-NORMAL = 0xFFFA
-FLOOD = 0xFFFB
-ALL = 0xFFFC
-CONTROLLER = 0xFFFD
-LOCAL = 0xFFFE
-NONE = 0xFFFF
+UNSET: Final = 0xFFF7
+IN_PORT: Final = 0xFFF8
+TABLE: Final = 0xFFF9
+NORMAL: Final = 0xFFFA
+FLOOD: Final = 0xFFFB
+ALL: Final = 0xFFFC
+CONTROLLER: Final = 0xFFFD
+LOCAL: Final = 0xFFFE
+NONE: Final = 0xFFFF
 """No port. In the filter of a request, this number is called ANY and selects all ports."""
 
 RESERVED: dict[str, int] = {

@@ -7,7 +7,7 @@ fields above an invalid layer are zero.
 from __future__ import annotations
 
 from struct import Struct
-from typing import NamedTuple, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 from pyovn import forward
 from pyovn.packet import slot
@@ -17,23 +17,23 @@ PacketFields: TypeAlias = list[int]
 packet lacks is 0.
 """
 
-ETH_IPV4 = 0x0800
-ETH_ARP = 0x0806
-ETH_VLAN = 0x8100
-ETH_RARP = 0x8035
-ETH_IPV6 = 0x86DD
-ETH_MPLS = 0x8847
-ETH_MPLS_MULTICAST = 0x8848
-ETH_QINQ = 0x88A8
-ETH_NONE = 0x05FF
+ETH_IPV4: Final = 0x0800
+ETH_ARP: Final = 0x0806
+ETH_VLAN: Final = 0x8100
+ETH_RARP: Final = 0x8035
+ETH_IPV6: Final = 0x86DD
+ETH_MPLS: Final = 0x8847
+ETH_MPLS_MULTICAST: Final = 0x8848
+ETH_QINQ: Final = 0x88A8
+ETH_NONE: Final = 0x05FF
 """The Ethernet type of an 802.3 frame without a SNAP header."""
 
-ICMP = 1
-IGMP = 2
-TCP = 6
-UDP = 17
-ICMPV6 = 58
-SCTP = 132
+ICMP: Final = 1
+IGMP: Final = 2
+TCP: Final = 6
+UDP: Final = 17
+ICMPV6: Final = 58
+SCTP: Final = 132
 _HOP_BY_HOP = 0
 _ROUTING = 43
 _FRAGMENT = 44

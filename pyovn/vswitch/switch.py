@@ -25,7 +25,8 @@ from pyovn.vswitch.config.report import recount, report
 from pyovn.vswitch.config.wanted import wanted_datapath
 from pyovn.vswitch.datapath import revalidator, rounds
 from pyovn.vswitch.datapath.counters import settle
-from pyovn.vswitch.datapath.interface import Datapath, DpPacket
+from pyovn.vswitch.datapath.interface import Datapath
+from pyovn.vswitch.datapath.packet import DpPacket
 from pyovn.vswitch.datapath.python.forward import receive_alike, receive_datagram, receive_frame, receive_outgoing
 from pyovn.vswitch.datapath.python.provider import UserspaceDatapath
 from pyovn.vswitch.datapath.python.unsent import take_back

@@ -47,7 +47,7 @@ def tunnel_of(remote, flag):
 
 def masked(key, bits, *, is_first_pass=True):
     mask = kernel_mask(shape_of(key, 1), tuple(bits.items()), is_first_pass=is_first_pass)
-    return mask.attributes, mask.apply(key)
+    return mask.attributes, mask.digest(key)
 
 
 def test_keys_of_equal_length_with_different_attributes_are_parsed_correctly():

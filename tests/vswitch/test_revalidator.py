@@ -8,6 +8,8 @@ from random import Random
 
 import pytest
 
+from pyovn.core.compiled import IS_COMPILED
+from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow.action import Output
 from pyovn.openflow.match import Match
@@ -17,11 +19,12 @@ from pyovn.schemas import vswitch as db
 from pyovn.vswitch.commands.flows import purge
 from pyovn.vswitch.datapath import overlap, rounds
 from pyovn.vswitch.datapath.overlap import may_affect
-from pyovn.vswitch.datapath.revalidator import MAX_RULES, MODIFIED, REMOVED
+from pyovn.vswitch.datapath.revalidator import MAX_RULES, MODIFIED, REMOVED, remove
 from pyovn.vswitch.datapath.rounds import MAX_ROUND_S, MIN_LIMIT, refresh
 from pyovn.vswitch.effects import DeviceChanged, OpenDevice
 from pyovn.vswitch.model.changes import FlowChanges
 from pyovn.vswitch.model.ofproto import FEW_MEGAFLOWS
+from pyovn.vswitch.model.rule import Rule
 from pyovn.vswitch.xlate.hash_prefixes import choose
 from pyovn.vswitch.xlate.translate import TRANSLATIONS
 from tests.vswitch.board import make_board, parse_rule, udp
@@ -182,6 +185,79 @@ def test_adding_an_unrelated_flow_retranslates_no_megaflow(flow):
     translations = TRANSLATIONS.count
     board.add(flow)
     assert megaflows(board) == before and TRANSLATIONS.count == translations
+
+
+OUTRANKED = [
+    "table=1,priority=1 actions=3",
+    "table=1,priority=32767,metadata=7,udp actions=3",
+    "table=1,priority=5,metadata=7,ip actions=conjunction(1,1/2)",
+]
+
+
+@pytest.mark.parametrize("flow", OUTRANKED)
+def test_outranked_flow_retranslates_no_megaflow_when_it_is_added_or_deleted(flow):
+    board = board_with_megaflows(20)
+    before = megaflows(board)
+    translations = TRANSLATIONS.count
+    added = parse_rule(flow)
+    assert board.ask(added) == board.ask(replace(added, command=of.FlowCommand.DELETE_STRICT, actions=())) == []
+    assert megaflows(board) == before and TRANSLATIONS.count == translations
+
+
+def test_outranked_flow_applies_once_the_higher_one_is_deleted():
+    board = make_board("p1", "p2", "p3")
+    higher = parse_rule("priority=9,udp actions=2")
+    board.ask(higher)
+    board.send("p1", FRAME)
+    board.add("priority=1,udp actions=3")
+    board.ask(replace(higher, command=of.FlowCommand.DELETE_STRICT, actions=()))
+    assert board.send("p1", FRAME) == [("p3", FRAME)]
+
+
+TWICE = "actions=load:1->reg0,resubmit(,1),load:2->reg0,resubmit(,1)"
+CONJUNCTION = (
+    "actions=resubmit(,1)",
+    "table=1,priority=100,conj_id=1 actions=2",
+    "table=1,priority=3,udp actions=conjunction(1,1/2)",
+    "table=1,priority=3,in_port=1 actions=conjunction(1,2/2)",
+)
+
+
+@pytest.mark.parametrize(
+    ("flows", "ports"),
+    [
+        ((TWICE, "table=1,priority=100,reg0=1 actions=2"), ["p2", "p3"]),
+        ((TWICE, "table=1,priority=100,reg0=1 actions=2", "table=1,priority=2,reg0=2 actions=2"), ["p2", "p3"]),
+        (CONJUNCTION, ["p3"]),
+    ],
+    ids=["another lookup missed", "another lookup found less", "the clauses have a lower priority"],
+)
+def test_flow_below_one_that_was_found_is_not_always_outranked(flows, ports):
+    board = make_board("p1", "p2", "p3")
+    board.add(*flows)
+    assert {name for name, _ in board.send("p1", FRAME)} == {"p2"}
+    board.add("table=1,priority=5 actions=3")
+    assert [name for name, _ in board.send("p1", FRAME)] == ports
+
+
+def test_flow_that_is_not_outranked_is_noticed_beside_a_wider_one_that_is():
+    board = board_with_megaflows(3)
+    flows = ("table=1,priority=1,metadata=7 actions=drop", "table=1,priority=40000,metadata=7,reg14=1 actions=3")
+    board.ask(*(of.BundleAdd(1, parse_rule(flow)) for flow in flows), of.BundleControl(1, of.BundleKind.COMMIT_REQUEST))
+    assert {megaflow.actions[0].port.name for megaflow in megaflows(board)} == {"p3"}
+
+
+def test_megaflow_with_an_unchanged_translation_stays_in_its_indexes():
+    board = board_with_megaflows(3)
+    changes = board.switch.ofproto.changes
+    (route,) = changes.routes.values()
+    board.send("p2", FRAME)
+    before = megaflows(board)
+    translations = TRANSLATIONS.count
+    # The megaflows cannot rule out this flow, because reg14 was 0 before table 0 wrote it.
+    board.add("table=1,priority=40000,metadata=7,reg14=0 actions=drop")
+    assert TRANSLATIONS.count == translations + 3
+    assert megaflows(board) == before and changes.routes[route.partitions] is route
 
 
 def test_flow_change_updates_all_affected_megaflows_in_place_without_upcalls():
@@ -351,7 +427,7 @@ def test_flow_counters_are_exact_with_many_megaflows():
 def changes_in(table, matches):
     changed = FlowChanges()
     for match in matches:
-        changed.add((table, None), match)
+        changed.add(table, Rule(1, match, 0x8000, ()))
     return changed
 
 
@@ -411,16 +487,35 @@ def commit_filters(board, count):
     board.ask(*(of.BundleAdd(1, rule) for rule in rules), of.BundleControl(1, of.BundleKind.COMMIT_REQUEST))
 
 
+@pytest.mark.skipif(IS_COMPILED, reason="compiled code does not call the replaced function")
 def test_changed_flows_are_indexed_once_for_all_routes(monkeypatch):
     board = board_with_routes(50)
     indexed = []
-    by_selectivity = overlap._by_selectivity
-    monkeypatch.setattr(overlap, "_by_selectivity", lambda match: indexed.append(match) or by_selectivity(match))
+    terms_of = overlap._terms_of
+    monkeypatch.setattr(overlap, "_terms_of", lambda rule: indexed.append(rule) or terms_of(rule))
+    commit_filters(board, 500)
+    assert len(indexed) == 500
+
+
+def test_many_unrelated_flows_on_many_routes_cause_no_translation():
+    board = board_with_routes(50)
     before = megaflows(board)
     translations = TRANSLATIONS.count
     commit_filters(board, 500)
-    assert len(indexed) == 500 and set(megaflows(board)) == set(before)
-    assert TRANSLATIONS.count == translations
+    assert megaflows(board) == before and TRANSLATIONS.count == translations
+
+
+def test_routes_without_megaflows_do_not_pile_up():
+    board = board_with_routes(50)
+    changes = board.switch.ofproto.changes
+    kept, *others = megaflows(board)
+    remove(board.switch.ofproto, others)
+    assert {len(routes.listed) for table in changes.routes_by_table.values() for routes in table.values()} <= {1, 2}
+    board.add("table=2,priority=40000,metadata=1 actions=drop")
+    assert board.send("p1", udp("10.0.0.1", "10.0.0.2", 9, 1)) == []
+    assert kept not in megaflows(board)
+    remove(board.switch.ofproto, megaflows(board))
+    assert not changes.routes_by_table
 
 
 def test_cost_of_checking_a_megaflow_does_not_grow_with_the_flows_learned_on_one_port():

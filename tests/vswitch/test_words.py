@@ -198,10 +198,10 @@ def test_damaged_upcalls_raise_only_ordinary_exceptions(seed):
         for _ in range(random.choice((0, 1, 1, 5))):
             message[random.randrange(len(message))] = random.choice((0, 4, 255, random.randrange(256)))
         with suppress(IndexError, KeyError, ValueError, OverflowError, struct.error, Unsupported):
-            found = ParsedKey(
-                Upcall(bytes(message[: random.choice((len(message), random.randrange(len(message))))])).key, 1
-            )
+            upcall = Upcall(bytes(message[: random.choice((len(message), random.randrange(len(message))))]))
+            found = ParsedKey(upcall.key, 1)
             megaflow = translate(ofproto, ofproto.ingress_ports["p1"].point, found.flow)[0]
             Encoder(kernel, found.flow, 1, found.shape.tag_types).encode(megaflow.actions)
-            served += kernel_mask(found.shape, megaflow.mask, True) is not None
+            mask = kernel_mask(found.shape, megaflow.mask, True)
+            served += mask is not None and len(mask.digest(upcall.key)) == 12
     assert served > 100

@@ -9,7 +9,7 @@ import threading
 from collections.abc import Iterator, Mapping
 from typing import Any, Generic
 
-from pyovn.ebpf.language import Array, Hash, Key, Map, PerCpu, Value, sizeof
+from pyovn.ebpf.language import KEEPS_ORDER, Array, Hash, Key, Map, PerCpu, Value, sizeof
 from pyovn.ebpf.linking import Image
 from pyovn.runtime.linux import bpf
 
@@ -21,8 +21,11 @@ def fence() -> None:
     writes.
 
     Python has no barrier, but releasing a lock and acquiring it again acts as one. On Arm, earlier accesses stay before
-    the release, later accesses stay after the acquisition, and the release stays before the acquisition.
+    the release, later accesses stay after the acquisition, and the release stays before the acquisition. x86 needs
+    none, because it keeps the order of writes.
     """
+    if KEEPS_ORDER:
+        return
     for _ in range(2):
         with _LOCK:
             pass

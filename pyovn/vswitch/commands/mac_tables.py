@@ -27,12 +27,12 @@ def fdb_as_json(switch: Switch, words: list[str], now: float) -> object:
     """`fdb/show BRIDGE` with `--format json`."""
     return [
         {
-            "port": port,
+            "port": learned.port,
             "vlan": vlan,
             "mac": format_mac(address),
-            **({"static": True} if is_static else {"age": int(now - seen_at)}),
+            **({"static": True} if learned.is_static else {"age": int(now - learned.seen_at)}),
         }
-        for (vlan, address), (port, seen_at, is_static) in bridge_of(switch, words[0]).macs.learned.items()
+        for (vlan, address), learned in bridge_of(switch, words[0]).macs.learned.items()
     ]
 
 

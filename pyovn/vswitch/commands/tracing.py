@@ -33,7 +33,7 @@ from pyovn.vswitch.text.datapath_actions import Words
 from pyovn.vswitch.text.explain import MAX_RECIRC_DEPTH, SLOW_PATH, explain, flow_text, later_passes, parse_ct_state
 from pyovn.vswitch.text.flow_keys import parse_flow_key
 from pyovn.vswitch.tunnel.arrivals import accepts
-from pyovn.vswitch.tunnel.encap import Decapsulated, write_options
+from pyovn.vswitch.tunnel.fields import write_options
 from pyovn.vswitch.xlate.translate import translate
 
 MIN_FRAME = 14
@@ -191,7 +191,7 @@ def _by_key(switch: Switch, where: list[str]) -> tuple[FrozenState, PacketFields
         ingress = _arrives_at(switch.ofproto, flow)
         flow[slot.IN_PORT] = ingress.port.number
         state = _first_state(ingress.bridge, flow)
-    write_options(flow, Decapsulated(0, b"", tuple(key.options)), switch.ofproto.bridges[state.bridge].tlv.values())
+    write_options(flow, tuple(key.options), switch.ofproto.bridges[state.bridge].tlv)
     return state, flow
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
-from typing import NamedTuple, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
@@ -16,6 +16,7 @@ from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.frozen_state import FrozenState
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.model.tuples import maker
 
 
 class SetFields(NamedTuple):
@@ -279,7 +280,10 @@ DpAction: TypeAlias = (
     SetFields | Output | TunnelOutput | Clone | Ct | CtClear | CheckPktLen | Reshape | Recirc | Meter | Userspace
 )
 
-_CHANGES = frozenset((SetFields, Ct, CtClear, Meter, Reshape))
+make_ct: Final = maker(Ct)
+make_set_fields: Final = maker(SetFields)
+
+_CHANGES: Final = frozenset((SetFields, Ct, CtClear, Meter, Reshape))
 
 
 def leaves_as_it_is(action: DpAction) -> bool:
@@ -287,16 +291,19 @@ def leaves_as_it_is(action: DpAction) -> bool:
     return type(action) not in _CHANGES
 
 
-def without_final_copy(actions: Iterable[DpAction]) -> tuple[DpAction, ...]:
+def without_final_copy(actions: list[DpAction]) -> tuple[DpAction, ...]:
     """Optimize an action list so that its last action does not copy the packet."""
-    result = list(actions)
-    while result and type(result[-1]) is Clone:
-        result[-1:] = result[-1].actions
-    if result and type(last := result[-1]) is Ct:
-        result[-1] = Ct(
-            last.zone, last.commit, last.force, last.mark, last.label, last.nat, last.then, True, last.helper
+    if not actions:
+        return ()
+    last = actions[-1]
+    if type(last) is Clone:
+        return without_final_copy([*actions[:-1], *last.actions])
+    if type(last) is Ct and not last.last:
+        final = make_ct(
+            (last.zone, last.commit, last.force, last.mark, last.label, last.nat, last.then, True, last.helper)
         )
-    return tuple(result)
+        return (*actions[:-1], final)
+    return tuple(actions)
 
 
 def flattened(actions: Iterable[DpAction]) -> list[DpAction]:

@@ -8,12 +8,13 @@ part of a revalidator round.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Final
 
 from pyovn.vswitch.datapath.megaflow import Megaflow, hit
 from pyovn.vswitch.model.classifier import Partition
 from pyovn.vswitch.model.ofproto import Ofproto
 
-MAX_UNSETTLED = 1000
+MAX_UNSETTLED: Final = 1000
 
 
 def count(ofproto: Ofproto, megaflow: Megaflow, length: int, now: float) -> None:

@@ -20,8 +20,8 @@ from pyovn.core.coverage import counter
 from pyovn.core.failure import LeftOut
 from pyovn.packet import slot
 from pyovn.vswitch.datapath.actions import Controller, continuations, flattened
-from pyovn.vswitch.datapath.interface import DpPacket
 from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.datapath.packet import DpPacket
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.datapath.revalidator import find, install
 from pyovn.vswitch.datapath.upcalls import ingress_of, write_tunnel

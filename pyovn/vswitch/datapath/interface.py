@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import IntFlag, auto
-from typing import Any, NamedTuple, Protocol
+from typing import NamedTuple, Protocol
 
 from pyovn.openflow.message import CtFlush
-from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.datapath.actions import DpAction
 from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.datapath.packet import DpPacket
 from pyovn.vswitch.model.port import BridgePort
 
 
@@ -25,37 +25,6 @@ class DatapathError(Exception):
 
 class PortPending(Exception):
     """The datapath cannot add a tunnel port until it has created a device. `DevicesChanged` tells when to try again."""
-
-
-class TunnelKey(NamedTuple):
-    """The outer headers of a received tunnel packet. Addresses are numbers, and options are (class, type, data)."""
-
-    family: int
-    remote: int
-    local: int
-    key: int
-    tos: int = 0
-    ttl: int = 0
-    oam: bool = False
-    options: tuple[tuple[int, int, bytes], ...] = ()
-
-
-class DpPacket(NamedTuple):
-    """A packet that is passed between the datapath and the slow path."""
-
-    frame: bytes
-    flow: PacketFields
-    """The packet's headers, `pkt_mark`, `dp_hash` and conntrack fields, as the datapath matches on them. The slow path
-    adds the tunnel fields.
-    """
-    port: str = ""
-    """The datapath port that received the packet (`dp_ports.datapath_name`). Empty if ovs-vswitchd generated it."""
-    recirc_id: int = 0
-    userdata: int = 0
-    """The `userdata` of a `Userspace` action, or 0 for a miss."""
-    tunnel: TunnelKey | None = None
-    handle: Any = None
-    """Private data of the provider, which is passed back to `put` and `execute`."""
 
 
 class Usage(NamedTuple):

@@ -30,15 +30,18 @@ def learn(ofproto: Ofproto, megaflow: Megaflow, now: float) -> None:
 
 def needs_room(megaflow: Megaflow) -> bool:
     """Whether the megaflow's next packet would add a flow that counts towards the limit of a `learn` action."""
-    limited = (each for each in megaflow.learning if isinstance(each, LearnRule) and each.limit)
-    return any(not is_learned(bridge, rule) and may_learn(bridge, rule, limit) for bridge, rule, limit in limited)
+    for each in megaflow.learning:
+        if not isinstance(each, LearnRule) or not each.limit:
+            continue
+        if not is_learned(each.bridge, each.rule) and may_learn(each.bridge, each.rule, each.limit):
+            return True
+    return False
 
 
 def _learn_address(ofproto: Ofproto, seen: LearnAddress, now: float) -> None:
     macs = seen.bridge.macs
-    key = (seen.vlan, seen.address)
-    changed_keys = mac_learning.learn(macs, *key, seen.port, now=now)
-    if seen.hold and mac_learning.hold(macs, *key, now):
-        changed_keys = (*changed_keys, key)
-    for changed in changed_keys:
-        invalidate(ofproto.changes, mac_of(seen.bridge, *changed), MAC_LEARNED)
+    changed_keys = mac_learning.learn(macs, seen.vlan, seen.address, seen.port, now=now)
+    if seen.hold and mac_learning.hold(macs, seen.vlan, seen.address, now):
+        changed_keys = (*changed_keys, (seen.vlan, seen.address))
+    for vlan, address in changed_keys:
+        invalidate(ofproto.changes, mac_of(seen.bridge, vlan, address), MAC_LEARNED)

@@ -67,7 +67,7 @@ megaflow has counted packets.
 """
 
 
-RECORDED_SLOTS = frozenset((
+RECORDED_SLOTS: Final = frozenset((
     slot.IN_PORT, slot.METADATA, *range(slot.REG0, REGISTERS_END), slot.CT_STATE, slot.ETH_SRC, slot.ETH_DST,
     slot.ETH_TYPE, slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.NW_PROTO, slot.TP_SRC, slot.TP_DST,
     slot.ND_TARGET,

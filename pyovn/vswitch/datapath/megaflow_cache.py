@@ -50,9 +50,9 @@ def keep(cache: Cache[Result], flow: PacketFields, terms: Terms, megaflow: Resul
     group = cache.groups.get(terms)
     if group is None:
         group = cache.groups[terms] = MegaflowTable(terms)
-    key = group.extract(flow)
-    cache.count += key not in group.megaflows
-    group.megaflows[key] = megaflow
+    before = len(group.megaflows)
+    group.megaflows[group.extract(flow)] = megaflow
+    cache.count += len(group.megaflows) - before
     return group.mask
 
 

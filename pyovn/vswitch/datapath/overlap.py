@@ -3,7 +3,10 @@
 A flow affects a megaflow only if some packet of the megaflow matches the flow when its table is searched. Translation
 changes fields between lookups, so the test uses all values that a field has had: its initial value, the values in
 `Megaflow.writes`, and 0, in case it was cleared. If none of these values satisfies the flow's match on that field, no
-packet matches the flow. The test errs only towards "affected", which costs a translation.
+packet matches the flow.
+
+Nor does a flow affect a megaflow if it is *outranked*: each lookup of the megaflow in that table has found a flow of a
+higher priority. Both tests err only towards "affected", which costs a translation.
 
 The changed flows of each table and `metadata` value are indexed once, a few at a time, by the checks that need them. So
 one check never takes much longer than a translation, and flows that no megaflow can reach are not indexed at all.
@@ -11,13 +14,14 @@ one check never takes much longer than a translation, and flows that no megaflow
 
 from __future__ import annotations
 
-from typing import TypeAlias
+from typing import Final, TypeAlias, final
 
-from pyovn.openflow.match import Match
 from pyovn.packet import slot
-from pyovn.vswitch.datapath.megaflow import RECORDED_SLOTS, Megaflow
+from pyovn.vswitch.datapath.megaflow import RECORDED_SLOTS, UNKNOWN, Megaflow
 from pyovn.vswitch.model.bits import PIPELINE_END, is_pipeline
-from pyovn.vswitch.model.changes import MAX_MATCHES, ChangedMatches, FlowChanges
+from pyovn.vswitch.model.changes import MAX_MATCHES, ChangedFlows, FlowChanges
+from pyovn.vswitch.model.classifier import Partition
+from pyovn.vswitch.model.rule import Rule
 
 _Term: TypeAlias = tuple[int, int, int]
 _Terms: TypeAlias = tuple[_Term, ...]
@@ -27,14 +31,18 @@ _Index: TypeAlias = "_Terms | dict[tuple[int, int], _Branch]"
 Matches that share this term, such as the learned addresses of one port, are indexed again by their next term.
 """
 
-MAX_INDEXED, MAX_COMPARED = 100, 300
+MAX_INDEXED: Final = 100
+MAX_COMPARED: Final = 300
 """A megaflow counts as affected if its check would have to index, or to compare, more matches than this."""
 
-_PIPELINE = frozenset(filter(is_pipeline, range(slot.SLOTS)))
-_PORT_BITS = 15
+_PRIORITY: Final = -1
+"""The last term of each flow in an index is (`_PRIORITY`, its priority, 0)."""
+_NO_PRIORITY: Final = -1
+_PORT_BITS: Final = 15
 """A register term with at least this many bits is assumed to hold a logical port number."""
 
 
+@final
 class _Branch:
     """The changed matches whose next term has the same field and mask."""
 
@@ -44,24 +52,28 @@ class _Branch:
         self.by_value: dict[int, _Index] = {}
 
 
+@final
 class _OnRoute:
     """The changed flows in the tables that the megaflows of one route have searched."""
 
     def __init__(self, flows: FlowChanges, megaflow: Megaflow) -> None:
         self.partitions = megaflow.partitions
         """Keeps the tuple alive, because its id is the key in `FlowChanges.by_route`."""
-        self.changed: list[ChangedMatches] = []
-        self.by_metadata: list[dict[int | None, ChangedMatches]] = []
+        self.changed: list[ChangedFlows] = []
+        self.by_metadata: list[dict[int | None, ChangedFlows]] = []
         """For each lookup in a common partition, whose value of `metadata` the route does not tell: all changed flows
         of the table.
         """
-        for partition in dict.fromkeys(megaflow.partitions):
+        seen: set[Partition] = set()
+        for partition in megaflow.partitions:
             by_metadata = flows.matches.get(partition.table)
-            if by_metadata is None:
+            if by_metadata is None or partition in seen:
                 continue
-            self.changed += [
-                by_metadata[each] for each in dict.fromkeys((None, partition.metadata)) if each in by_metadata
-            ]
+            seen.add(partition)
+            if None in by_metadata:
+                self.changed.append(by_metadata[None])
+            if partition.metadata is not None and partition.metadata in by_metadata:
+                self.changed.append(by_metadata[partition.metadata])
             if partition.metadata is None and by_metadata.keys() != {None}:
                 self.by_metadata.append(by_metadata)
 
@@ -85,7 +97,7 @@ def prepare(flows: FlowChanges, megaflow: Megaflow) -> bool:
     return not (_History(megaflow).may_match_indexed(reachable) or _index_more(reachable))
 
 
-def _reachable(flows: FlowChanges, megaflow: Megaflow) -> list[ChangedMatches] | None:
+def _reachable(flows: FlowChanges, megaflow: Megaflow) -> list[ChangedFlows] | None:
     """The changed flows that the megaflow's lookups could find; None if they are not all known."""
     on_route: _OnRoute | None = flows.by_route.get(id(megaflow.partitions))
     if on_route is None:
@@ -102,14 +114,14 @@ def _reachable(flows: FlowChanges, megaflow: Megaflow) -> list[ChangedMatches] |
     return reachable
 
 
-def _index_more(reachable: list[ChangedMatches]) -> bool:
+def _index_more(reachable: list[ChangedFlows]) -> bool:
     """Index up to `MAX_INDEXED` more matches. Returns whether the indexes are now complete."""
     left = MAX_INDEXED
     for changed in reachable:
         while changed.unindexed:
             if not left:
                 return False
-            changed.index = _insert(changed.index, _by_selectivity(changed.unindexed.pop()), 0)
+            changed.index = _insert(changed.index, _terms_of(changed.unindexed.pop()), 0)
             left -= 1
     return True
 
@@ -119,11 +131,10 @@ def _insert(index: _Index, terms: _Terms, depth: int) -> _Index:
 
     Returns the new index.
     """
-    if len(terms) == depth or index == terms:
-        # A match without further terms covers all others here.
-        return terms
     if isinstance(index, tuple):
-        return index if len(index) == depth else _insert(_insert({}, index, depth), terms, depth)
+        if index == terms:
+            return index
+        return _insert(_insert({}, index, depth), terms, depth)
     at, value, mask = terms[depth]
     branch = index.get((at, mask))
     if branch is None:
@@ -144,17 +155,44 @@ def _shared_bits(one: _Terms, other: _Terms) -> _Terms:
     return tuple(shared)
 
 
-def _by_selectivity(match: Match) -> _Terms:
-    """The terms that a check can use, the most selective first."""
-    return tuple(sorted([term for term in match.terms if term[0] in RECORDED_SLOTS], key=_selectivity, reverse=True))
+def _terms_of(rule: Rule) -> _Terms:
+    """The terms of a flow that a check can use, the most selective first, and then its priority."""
+    terms = [term for term in rule.match.terms if term[0] in RECORDED_SLOTS]
+    terms.sort(key=_selectivity, reverse=True)
+    terms.append((_PRIORITY, rule.priority, 0))
+    return tuple(terms)
 
 
 def _selectivity(term: _Term) -> tuple[bool, bool, int]:
     at = term[0]
     bits = term[2].bit_count()
-    return at != slot.METADATA, at in _PIPELINE and bits >= _PORT_BITS, bits
+    return at != slot.METADATA, is_pipeline(at) and bits >= _PORT_BITS, bits
 
 
+def _lowest_priority_found(megaflow: Megaflow, changed: ChangedFlows) -> int:
+    """The priority below which no flow in the table of `changed` can alter the result of the megaflow's lookups.
+
+    The flows that it has found in other bridges' tables with the same number count too, which only lowers the result.
+    """
+    if changed.table in megaflow.missed:
+        return _NO_PRIORITY
+    lowest = _NO_PRIORITY
+    for rule in megaflow.rules:
+        if rule.table != changed.number:
+            continue
+        if _matches_conj_id(rule):
+            # The priority of its clauses has decided, and the megaflow does not record them.
+            return _NO_PRIORITY
+        if lowest == _NO_PRIORITY or rule.priority < lowest:
+            lowest = rule.priority
+    return lowest
+
+
+def _matches_conj_id(rule: Rule) -> bool:
+    return any(at == slot.CONJ_ID for at, _, _ in rule.match.terms)
+
+
+@final
 class _History:
     """The values that the fields of a megaflow's packets have had during translation."""
 
@@ -172,50 +210,69 @@ class _History:
 
     def _read_values(self, at: int) -> list[int] | None:
         megaflow = self._megaflow
-        state = self._megaflow.point.state
-        if at not in _PIPELINE:
+        state = megaflow.point.state
+        if not is_pipeline(at):
             first = megaflow.key[at]
         elif at < PIPELINE_END:
             first = state.head[at]
         else:
             first = state.registers[at - slot.REG0]
+        values = [first, 0]
         if at not in self._slots:
-            return [first, 0]
-        written = [value for where, value in zip(self._slots, megaflow.writes[1::2]) if where == at]
-        return None if min(written) < 0 else [first, 0, *written]
+            return values
+        for position, where in enumerate(self._slots):
+            if where == at:
+                written = megaflow.writes[2 * position + 1]
+                if written == UNKNOWN:
+                    return None
+                values.append(written)
+        return values
 
     def certain(self, at: int) -> int:
         """The bits of field `at` that are equal in all packets of the megaflow."""
-        if at in _PIPELINE:
+        if is_pipeline(at):
             return -1
         for where, mask in self._megaflow.mask:
             if where == at:
                 return mask
         return 0
 
-    def may_match_indexed(self, reachable: list[ChangedMatches]) -> bool:
-        return any(self.may_match_any(changed.index) for changed in reachable)
+    def may_match_indexed(self, reachable: list[ChangedFlows]) -> bool:
+        return any(self._may_hit_any(changed, changed.index) for changed in reachable)
 
-    def may_match_any(self, index: _Index) -> bool:
+    def _may_hit_any(self, changed: ChangedFlows, index: _Index) -> bool:
+        """Whether a lookup may find one of the flows in `index`, which is a part of the index of `changed`."""
         if isinstance(index, tuple):
-            return self.may_match(index)
+            return self._may_hit(changed, index)
         for (at, mask), branch in index.items():
-            if not self.may_match(branch.shared):
+            if not self._may_match(branch.shared):
                 continue
-            values = self.values(at)
-            by_value = branch.by_value
-            if values is not None and self.certain(at) & mask == mask:
-                if any(self.may_match_any(by_value[value & mask]) for value in values if value & mask in by_value):
-                    return True
-            elif len(by_value) > MAX_COMPARED or any(map(self.may_match_any, by_value.values())):
+            candidates = self._candidates(at, mask, branch)
+            if candidates is None or any(self._may_hit_any(changed, each) for each in candidates):
                 return True
         return False
 
-    def may_match(self, terms: _Terms) -> bool:
+    def _candidates(self, at: int, mask: int, branch: _Branch) -> list[_Index] | None:
+        """The parts of a branch for the values that field `at` may have had; None if they are too many to compare."""
+        by_value = branch.by_value
+        values = None if at == _PRIORITY else self.values(at)
+        if values is not None and self.certain(at) & mask == mask:
+            return [by_value[value & mask] for value in values if value & mask in by_value]
+        return None if len(by_value) > MAX_COMPARED else list(by_value.values())
+
+    def _may_hit(self, changed: ChangedFlows, terms: _Terms) -> bool:
+        if not self._may_match(terms):
+            return False
+        _, priority, _ = terms[-1]
+        return self._compared > MAX_COMPARED or priority >= _lowest_priority_found(self._megaflow, changed)
+
+    def _may_match(self, terms: _Terms) -> bool:
         self._compared += 1
         if self._compared > MAX_COMPARED:
             return True
         for at, wanted, mask in terms:
+            if at == _PRIORITY:
+                continue
             values = self.values(at)
             bits = mask & self.certain(at)
             if values is not None and all((value ^ wanted) & bits for value in values):

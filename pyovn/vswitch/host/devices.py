@@ -144,6 +144,14 @@ class Tap:
         """
         return _write(self._fd, frame, offload)
 
+    def write_raw(self, data: bytes) -> bool:
+        """Like `write`, for a frame without offloads that already has its virtio-net header."""
+        try:
+            os.write(self._fd, data)
+        except OSError:
+            return False
+        return True
+
     def identity(self) -> tuple[str, str] | None:
         """The device's present name and MAC address, in whatever namespace it is; None if it was deleted."""
         try:

@@ -3,8 +3,8 @@
 There are two kinds of dependency. Ports, groups, meters and learned addresses have keys, and a change *invalidates* all
 megaflows that depend on the key (`dependents`). OpenFlow flows are too many for that. Instead, a megaflow depends on
 its *route*: the table partitions (see `classifier.py`) that its translation searched. Many megaflows share a route. A
-change of flows records their matches, so that the revalidator can skip the megaflows whose packets cannot match the
-changed flows (`datapath/overlap.py`).
+change of flows records these flows, so that the revalidator can skip the megaflows whose packets cannot hit them
+(`datapath/overlap.py`).
 
 Recording a change visits no megaflow. The change gets a version, and concerns only the megaflows with a lower
 `Megaflow.version`.
@@ -13,12 +13,12 @@ Recording a change visits no megaflow. The change gets a version, and concerns o
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator
-from typing import Any, Final, Generic, TypeAlias, TypeVar
+from typing import Any, Final, Generic, TypeAlias, TypeVar, final
 
 from pyovn.core.budget import Steps
 from pyovn.core.coverage import Counter, counter
-from pyovn.openflow.match import Match
-from pyovn.vswitch.model.classifier import Classifier, Partition, drain
+from pyovn.vswitch.model.classifier import Classifier, Partition, drain, metadata_of
+from pyovn.vswitch.model.rule import Rule
 
 RECONFIGURED = counter("rev_reconfigure")
 FLOWS_CHANGED = counter("rev_flow_table")
@@ -35,8 +35,6 @@ Dependent = TypeVar("Dependent")
 
 Dependency: TypeAlias = Hashable
 """The key of an object that can change, such as a group or a port."""
-Place: TypeAlias = tuple[Classifier, int | None]
-"""A table and a value of `metadata`. For a flow that does not match one exact value, the latter is None."""
 
 EVERYTHING: Final = ("", "everything")
 """The dependency key that stands for all megaflows."""
@@ -49,6 +47,7 @@ FEW_FLOWS: Final = 100
 """A change of at most this many flows joins the latest batch of changes. A larger one becomes a batch itself."""
 
 
+@final
 class Route(Generic[Dependent]):
     """A sequence of table partitions, and the megaflows whose translation searched exactly this sequence."""
 
@@ -57,50 +56,69 @@ class Route(Generic[Dependent]):
         self.dependents: dict[Dependent, None] = {}
 
 
-class ChangedMatches:
-    """The matches of the changed flows of one table and `metadata` value."""
+@final
+class Routes(Generic[Dependent]):
+    """The routes through one table and `metadata` value, each as often as it passes there.
+
+    A new route joins dozens of these, and a list makes that much cheaper than a set would. So a route that has lost its
+    megaflows stays listed, until there are more such routes than others.
+    """
 
     def __init__(self) -> None:
+        self.listed: list[Route[Dependent]] = []
+        self.in_use = 0
+        """The number of listed routes that have megaflows."""
+
+
+class ChangedFlows:
+    """The changed flows of one table and `metadata` value."""
+
+    def __init__(self, table: Classifier, number: int) -> None:
+        self.table = table
+        self.number = number
+        """The number of the table in its bridge."""
         self.count = 0
-        self.unindexed: list[Match] = []
+        self.unindexed: list[Rule] = []
         self.index: Any = {}
-        """The matches that `datapath/overlap.py` has taken from `unindexed`."""
+        """The flows that `datapath/overlap.py` has taken from `unindexed`."""
 
 
 class FlowChanges:
-    """The matches of flows that were added or removed."""
+    """The flows that were added or removed."""
 
     def __init__(self) -> None:
-        self.matches: dict[Classifier, dict[int | None, ChangedMatches]] = {}
-        """The matches, keyed by table and then by `metadata`."""
+        self.matches: dict[Classifier, dict[int | None, ChangedFlows]] = {}
+        """The flows, keyed by table and then by `metadata`. That is None for a flow that does not match one exact
+        value.
+        """
         self.count = 0
         self.version = 0
         """`Changes.version` after the last of these changes."""
         self.by_route: dict[int, Any] = {}
         """A cache for `datapath/overlap.py`."""
 
-    def add(self, place: Place, match: Match) -> None:
-        """Record a changed flow's match. Beyond `MAX_MATCHES`, only count it."""
-        table, metadata = place
+    def add(self, table: Classifier, rule: Rule) -> None:
+        """Record a changed flow. Beyond `MAX_MATCHES`, only count it."""
+        metadata = metadata_of(rule.match)
         by_metadata = _dict_at(self.matches, table)
-        changed: ChangedMatches | None = by_metadata.get(metadata)
+        changed: ChangedFlows | None = by_metadata.get(metadata)
         if changed is None:
-            changed = by_metadata[metadata] = ChangedMatches()
+            changed = by_metadata[metadata] = ChangedFlows(table, rule.table)
             self.by_route.clear()
         self.count += 1
         changed.count += 1
         if changed.count <= MAX_MATCHES:
-            changed.unindexed.append(match)
+            changed.unindexed.append(rule)
 
     def extend(self, other: FlowChanges) -> None:
-        """Record the matches of `other`, which has not been indexed."""
+        """Record the flows of `other`, which has not been indexed."""
         for table, by_metadata in other.matches.items():
-            for metadata, changed in by_metadata.items():
-                for match in changed.unindexed:
-                    self.add((table, metadata), match)
+            for changed in by_metadata.values():
+                for rule in changed.unindexed:
+                    self.add(table, rule)
 
     def release(self) -> Steps:
-        """Free the matches. Freeing many at once would be a long step."""
+        """Free the flows. Freeing many at once would be a long step."""
         if self.count > FEW_FLOWS or len(self.by_route) > FEW_FLOWS:
             indexes: list[dict[Any, Any]] = [self.by_route, *self.matches.values()]
             for index in indexes:
@@ -116,7 +134,7 @@ class Changes(Generic[Dependent]):
         self.every: dict[Dependent, None] = {}
         self.dependents: dict[Dependency, dict[Dependent, None]] = {}
         self.routes: dict[tuple[Partition, ...], Route[Dependent]] = {}
-        self.routes_by_table: dict[Classifier, dict[int | None, dict[Route[Dependent], None]]] = {}
+        self.routes_by_table: dict[Classifier, dict[int | None, Routes[Dependent]]] = {}
         """The routes, keyed by the table and `metadata` of each of their partitions."""
         self.invalidated: dict[Dependency, int] = {}
         """The dependencies whose megaflows must be translated again, each with the version of its last change."""
@@ -236,7 +254,8 @@ def dependents_of_flows(changes: Changes[Dependent], flows: FlowChanges) -> Iter
         else:
             metadata_values = [None, *matches]
         for metadata in metadata_values:
-            yield from _dependents_of_routes(list(routes.get(metadata, ())), visited)
+            through = routes.get(metadata)
+            yield from _dependents_of_routes([] if through is None else through.listed.copy(), visited)
 
 
 def _dependents_of_routes(routes: list[Route[Dependent]], visited: set[Route[Dependent]]) -> Iterator[Dependent | None]:
@@ -267,12 +286,24 @@ def register(
     if route is None:
         route = changes.routes[partitions] = Route(partitions)
         for partition in partitions:
-            if not partition.routes:
-                by_metadata = _dict_at(changes.routes_by_table, partition.table)
-                partition.routes = _dict_at(by_metadata, partition.metadata)
-            partition.routes[route] = None
+            through = _routes_through(changes, partition)
+            through.listed.append(route)
+            through.in_use += 1
     route.dependents[megaflow] = None
     return route
+
+
+def _routes_through(changes: Changes[Dependent], partition: Partition) -> Routes[Dependent]:
+    """A partition's entry of `Changes.routes_by_table`, which is created if necessary."""
+    through: Routes[Dependent] | None = partition.routes
+    if through is not None and through.in_use:
+        return through
+    by_metadata = _dict_at(changes.routes_by_table, partition.table)
+    through = by_metadata.get(partition.metadata)
+    if through is None:
+        through = by_metadata[partition.metadata] = Routes()
+    partition.routes = through
+    return through
 
 
 def _dict_at(index: dict[Any, Any], key: object) -> dict[Any, Any]:
@@ -301,15 +332,27 @@ def unregister(
 
     # The route has lost its last megaflow.
     del changes.routes[partitions]
-    for partition in set(partitions):
-        unlist(changes.routes_by_table[partition.table], partition.metadata, route)
-    for table in {partition.table for partition in partitions}:
-        if not changes.routes_by_table[table]:
-            del changes.routes_by_table[table]
+    for partition in partitions:
+        _leave(changes, partition)
+
+
+def _leave(changes: Changes[Dependent], partition: Partition) -> None:
+    """Note that a route through a partition is no longer in use."""
+    through = _routes_through(changes, partition)
+    through.in_use -= 1
+    if len(through.listed) > 2 * through.in_use:
+        through.listed = [route for route in through.listed if route.dependents]
+    if through.in_use:
+        return
+    by_metadata = changes.routes_by_table[partition.table]
+    del by_metadata[partition.metadata]
+    if not by_metadata:
+        del changes.routes_by_table[partition.table]
 
 
 def unlist(index: dict[Any, dict[Any, None]], key: object, member: object) -> None:
     """Remove `member` from the set `index[key]`, and delete the set if it is then empty."""
-    del index[key][member]
-    if not index[key]:
+    members = index[key]
+    del members[member]
+    if not members:
         del index[key]

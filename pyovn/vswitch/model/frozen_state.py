@@ -133,5 +133,5 @@ def is_by_packet_out(todo: tuple[Todo, ...]) -> bool:
     return len(todo) == 1 and todo == by_packet_out(todo[0].actions)
 
 
-FROM_THE_START = from_table(0)
+FROM_THE_START: Final = from_table(0)
 """The first action for received packets: a look-up in table 0."""

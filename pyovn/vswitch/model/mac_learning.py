@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import NamedTuple, TypeAlias
+from typing import TypeAlias, final
 
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
@@ -31,16 +31,18 @@ Key: TypeAlias = tuple[int, int]
 """A VLAN id and a MAC address."""
 
 
-class Learned(NamedTuple):
+@final
+class Learned:
     """The port of an address, and when it was last seen."""
 
-    port: int
-    seen_at: float
-    is_static: bool = False
-    """Whether it is a static entry, which is not changed by learning."""
+    def __init__(self, port: int, seen_at: float, *, is_static: bool = False) -> None:
+        self.port = port
+        self.seen_at = seen_at
+        self.is_static = is_static
+        """Whether it is a static entry, which is not changed by learning."""
 
 
-@dataclass(slots=True)
+@dataclass
 class Counts:
     """The counters that `fdb/stats-show` prints."""
 
@@ -50,7 +52,7 @@ class Counts:
     moved: int = 0
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class MacTable:
     """The addresses of one bridge, most recently seen last."""
 
@@ -74,21 +76,30 @@ def learn(table: MacTable, vlan: int, address: int, port: int, *, now: float) ->
     """Learn an address on `port`. Returns the keys whose entries have changed or were evicted."""
     key = (vlan, address)
     old = table.learned.get(key)
-    if old is not None:
-        if old.is_static:
-            NOT_MOVED.count += old.port != port
-            return ()
-        forget(table, key)
-    evicted = _make_room(table) if old is None and len(table.learned) >= table.limit else ()
-    table.learned[key] = Learned(port, now)
-    table.behind.setdefault(port, {})[key] = None
-    if old is not None:
-        table.counts.moved += old.port != port
-        MOVED.count += old.port != port
-        return (key,) if old.port != port else ()
-    table.counts.learned += 1
-    LEARNED.count += 1
-    return (key, *evicted)
+    if old is None:
+        evicted = _make_room(table) if len(table.learned) >= table.limit else ()
+        _add(table, key, Learned(port, now))
+        table.counts.learned += 1
+        LEARNED.count += 1
+        return (key, *evicted)
+
+    has_moved = old.port != port
+    if old.is_static:
+        NOT_MOVED.count += has_moved
+        return ()
+    # Add the address again, which makes it the most recently seen.
+    forget(table, key)
+    _add(table, key, Learned(port, now))
+    if not has_moved:
+        return ()
+    table.counts.moved += 1
+    MOVED.count += 1
+    return (key,)
+
+
+def _add(table: MacTable, key: Key, learned: Learned) -> None:
+    table.learned[key] = learned
+    table.behind.setdefault(learned.port, {})[key] = None
 
 
 def add_static(table: MacTable, key: Key, port: int, now: float) -> None:

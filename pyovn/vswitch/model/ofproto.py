@@ -7,6 +7,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from typing import Final
 
 from pyovn.core.budget import Budget, Steps
 from pyovn.core.compiled import IS_COMPILED
@@ -28,7 +29,7 @@ from pyovn.vswitch.sampling.ipfix import Exporter
 from pyovn.vswitch.sampling.observers import Observers
 from pyovn.vswitch.sampling.sflow import Agent
 
-MAX_ID = (1 << 23) - 1
+MAX_ID: Final = (1 << 23) - 1
 """The highest recirculation id. Userdata values lie above it, so that recirculation ids count 1, 2, 3 as in Open
 vSwitch.
 """
@@ -330,7 +331,7 @@ def sent_by(port: BridgePort) -> Dependency:
     return (port,)
 
 
-PATCHES = ("", "patches")
+PATCHES: Final = ("", "patches")
 """The dependency key for the peers of patch ports."""
 TUNNELS = ("", "tunnels")
 """The dependency key for the set of tunnel ports."""

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias, final
 from pyovn.core.compiled import IS_COMPILED
 from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
-from pyovn.vswitch.model.bits import SHIFTS, Terms, packed
+from pyovn.vswitch.model.bits import SHIFTS, WIDTHS, Terms, packed
 from pyovn.vswitch.model.prefixes import Prefixes
 from pyovn.vswitch.model.rule import Rule
 
@@ -101,6 +101,20 @@ class Subtable:
             for key, rules in self.rules.items():
                 self._word_index.count(key, rules, 1)
         return self._word_index
+
+    def rules_for_all(self, metadata: int | None) -> list[Rule] | None:
+        """The flows that all packets with this `metadata` match; None if the subtable reads any other field.
+
+        The list is kept up to date until it is empty.
+        """
+        if len(self.stages) > 1:
+            return None
+        terms = self.stages[0].terms
+        if not terms:
+            return self.rules.get(())
+        if metadata is not None and terms == ((slot.METADATA, WIDTHS[slot.METADATA]),):
+            return self.rules.get((metadata,))
+        return None
 
     def probe(self, flow: PacketFields) -> tuple[Sequence[Rule], int]:
         """The flows that match a packet, and the bits that were read."""

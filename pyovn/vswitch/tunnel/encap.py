@@ -9,7 +9,6 @@ from typing import NamedTuple
 from zlib import crc32
 
 from pyovn.core.caches import clearable_cache
-from pyovn.openflow.message import TlvMapping
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP, UDP, PacketFields
 from pyovn.packet.malformed import Malformed
@@ -206,31 +205,4 @@ def take_congestion(flow: PacketFields, tos: int) -> bool:
         return outer != _CONGESTED
     if outer == _CONGESTED or inner == _CAPABLE_0:
         flow[slot.NW_TOS] = flow[slot.NW_TOS] & ~ECN | outer
-    return True
-
-
-def write_fields(flow: PacketFields, got: Decapsulated, *, family: int, remote: int, local: int) -> None:
-    """Write the tunnel's fields to a packet's flow."""
-    flow[slot.TUN_ID] = got.key
-    if family == 4:
-        flow[slot.TUN_SRC] = remote
-        flow[slot.TUN_DST] = local
-    else:
-        flow[slot.TUN_IPV6_SRC] = remote
-        flow[slot.TUN_IPV6_DST] = local
-    flow[slot.TUN_FLAGS] = 1 if got.oam else 0
-
-
-def write_options(flow: PacketFields, got: Decapsulated, mappings: Iterable[TlvMapping]) -> bool:
-    """Write Geneve options to a packet's `tun_metadata` fields.
-
-    Returns False if a critical option is unknown (RFC 8926, 3.5).
-    """
-    by_kind = {(mapping.option_class, mapping.option_type): mapping for mapping in mappings}
-    for option_class, option_type, data in got.options:
-        mapping = by_kind.get((option_class, option_type))
-        if mapping is not None and mapping.length == len(data):
-            flow[slot.TUN_METADATA0 + mapping.index] = int.from_bytes(data, "big")
-        elif option_type & 0x80 and mapping is None:
-            return False
     return True

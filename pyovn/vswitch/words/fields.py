@@ -13,6 +13,8 @@ from pyovn.vswitch.model.bits import PIPELINE_END, Terms
 from pyovn.vswitch.model.classifier import Partition, order_of, satisfied_conjunctions
 from pyovn.vswitch.model.frozen_state import FrozenState
 from pyovn.vswitch.model.rule import Rule
+from pyovn.vswitch.model.subtable import Subtable
+from pyovn.vswitch.words.index import WordIndex
 from pyovn.vswitch.words.packet import Words, low_word, words_of
 from pyovn.vswitch.xlate.fields import Fields
 from pyovn.vswitch.xlate.list_fields import constant_bits
@@ -28,6 +30,17 @@ class _Saved:
     def __init__(self, words: Words) -> None:
         self.values = words.values[:]
         self.known = words.known[:]
+
+
+@final
+class _Candidate:
+    """A subtable in a `Partition.word_order`, which is dropped when a subtable joins, leaves or changes its rank."""
+
+    def __init__(self, subtable: Subtable, partition: Partition) -> None:
+        self.index: WordIndex = subtable.word_index()
+        self.max_priority: i64 = subtable.max_priority
+        self.rules = subtable.rules_for_all(partition.metadata)
+        """The flows that every packet of the partition matches. Most look-ups end with these, and need no probe."""
 
 
 @final
@@ -92,11 +105,21 @@ class WordFields(Fields):
     def _best(self, partition: Partition) -> Rule | None:
         """The best matching flow that is not a clause. The clauses that may outrank it are added to `_clauses`."""
         best: Rule | None = None
-        floor = -1
-        for subtable in order_of(partition):
-            if subtable.max_priority <= floor:
+        floor: i64 = -1
+        words = self._words
+        order: list[_Candidate] | None = partition.word_order
+        if order is None:
+            order = partition.word_order = [_Candidate(subtable, partition) for subtable in order_of(partition)]
+        for candidate in order:
+            if candidate.max_priority <= floor:
                 break
-            for rule in subtable.word_index().probe(self._words):
+            rules = candidate.rules
+            if rules is None:
+                index = candidate.index
+                if words.values[index.guard_word] & index.guard_mask != index.guard_value:
+                    continue
+                rules = index.probe(words)
+            for rule in rules:
                 if rule.priority <= floor:
                     break
                 if not rule.visibility.is_visible:
@@ -112,7 +135,7 @@ class WordFields(Fields):
         self._words.clear(first, end)
 
     def span(self, first: int, end: int) -> PacketFields:
-        return [self._words.get(at) for at in range(first, end)]
+        return self._words.span(first, end)
 
     def save(self) -> Any:
         return _Saved(self._words)

@@ -35,9 +35,16 @@ class _Plan:
         self.term_ends = vec[i64]()
         self.prefix_ends = vec[i64]()
         """For each stage, the numbers of terms and of tracked prefixes in it and all earlier stages."""
+        self.guard: i64 = -1
+        """The first term, other than `metadata`, that a probe can compare without narrowing the megaflow, or -1."""
         place = prefixes = 0
+        is_free = True
         for masks, tracked in stages:
+            # Every megaflow matches the Ethernet type anyway.
+            is_free = is_free and all(is_pipeline(at) or at == slot.ETH_TYPE for at, _ in masks)
             for at, mask in masks:
+                if is_free and self.guard < 0 and at != slot.METADATA:
+                    self.guard = len(self.words)
                 self._add_term(at, mask_word(at, mask), place, not is_pipeline(at))
                 if HIGH[at]:
                     self._add_term(HIGH[at], high_word(mask), place, not is_pipeline(at))
@@ -99,6 +106,12 @@ class WordIndex:
         self._prefixes = vec[Prefixes](prefixes)
         self._cells = vec[_Entry | None]([None] * 4)
         self._entries: i64 = 0
+        self.guard_word: i64 = self._plan.words[self._plan.guard] if self._plan.guard >= 0 else 0
+        self.guard_mask: u64 = 0
+        self.guard_value: u64 = 0
+        """All keys have this value in the bits `guard_mask` of word `guard_word`. A probe for a packet with another
+        value would find no flow, and read no new bit.
+        """
 
     def probe(self, packet: Words) -> list[Rule]:
         """The flows that match a packet. The bits that show this are marked as read."""
@@ -155,7 +168,11 @@ class WordIndex:
                 words = append(words, high_word(value) if word >= slot.SLOTS else value_word(word, value))
         except Unrepresentable:
             self._is_complete = False
+            self.guard_mask = self.guard_value = 0
             return
+        if plan.guard >= 0 and self._is_complete and step > 0:
+            self._widen_guard(words[plan.guard], plan.masks[plan.guard])
+
         digest: u64 = _MIX
         place: i64 = 0
         for end in plan.term_ends:
@@ -166,6 +183,14 @@ class WordIndex:
                 self._count(digest, words, rules, step)
             else:
                 self._count(digest, _NO_KEY, _NO_RULES, step)
+
+    def _widen_guard(self, value: u64, mask: u64) -> None:
+        """Let the guard admit a new key's value. It is not narrowed again when that key goes."""
+        if self._entries:
+            self.guard_mask &= ~(value ^ self.guard_value)
+        else:
+            self.guard_mask = mask
+        self.guard_value = value & self.guard_mask
 
     def _count(self, digest: u64, key: vec[u64], rules: list[Rule], step: i64) -> None:
         cell = self._cell_of(digest)

@@ -7,10 +7,12 @@ higher bits too. `Unrepresentable` is raised for the values and masks that do no
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import Final, final
 
+from librt.strings import BytesWriter, read_u16_le, read_u64_le, write_u16_le, write_u64_le
 from librt.vecs import vec
-from mypy_extensions import i64, u64
+from mypy_extensions import i64, u16, u64
 
 from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
@@ -95,6 +97,14 @@ class Words:
         if high:
             self.values[high] = high_word(value)
 
+    def span(self, first: i64, end: i64) -> PacketFields:
+        values = self.values
+        fields = [0] * int(end - first)
+        for at in range(first, end):
+            if values[at] or HIGH[at]:
+                fields[at - first] = self.get(at)
+        return fields
+
     def copy_from(self, packet: PacketFields, first: i64, end: i64) -> None:
         """Copy fields of a packet into words that are still 0."""
         for at in range(first, end):
@@ -132,15 +142,28 @@ class Words:
     def terms(self) -> Terms:
         """The bits that were read."""
         read = self.read
-        terms: list[tuple[int, int]] = []
-        for at in range(i64(slot.SLOTS)):
-            high = HIGH[at]
-            if not read[at] and not high:
-                continue
-            low_bits = read[at] & _WIDTHS[at]
-            high_bits: u64 = read[high] if high else 0
-            if at >= slot.TUN_METADATA0 and low_bits & _TOP_BIT:
-                terms.append((int(at), int(low_bits) | _ABOVE_TOP_BIT))
-            elif low_bits or high_bits:
-                terms.append((int(at), joined(high_bits, low_bits)))
-        return tuple(terms)
+        listed = BytesWriter()
+        for word in range(len(read)):
+            if read[word]:
+                write_u16_le(listed, u16(word))
+                write_u64_le(listed, read[word])
+        return _terms_of(listed.getvalue())
+
+
+@lru_cache(maxsize=4096)
+def _terms_of(listed: bytes) -> Terms:
+    """Convert a list of words, each after two bytes with its number. Most translations read the same bits as others."""
+    read = _ZEROS[:]
+    for start in range(0, len(listed), 10):
+        read[i64(read_u16_le(listed, start))] = read_u64_le(listed, start + 2)
+
+    terms: list[tuple[int, int]] = []
+    for at in range(i64(slot.SLOTS)):
+        high = HIGH[at]
+        low_bits = read[at] & _WIDTHS[at]
+        high_bits: u64 = read[high] if high else 0
+        if at >= slot.TUN_METADATA0 and low_bits & _TOP_BIT:
+            terms.append((int(at), int(low_bits) | _ABOVE_TOP_BIT))
+        elif low_bits or high_bits:
+            terms.append((int(at), joined(high_bits, low_bits)))
+    return tuple(terms)

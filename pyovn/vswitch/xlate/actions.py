@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Final
-
 from pyovn.openflow import action as act
 from pyovn.openflow import ports
-from pyovn.openflow.fields import FIELDS, Need, Subfield, read_bits
+from pyovn.openflow.fields import FIELDS, Subfield, read_bits
 from pyovn.openflow.message import PacketInReason
 from pyovn.openflow.text.action_text import format_actions
 from pyovn.openflow.text.value_text import format_value, hexadecimal
@@ -18,9 +16,9 @@ from pyovn.vswitch.datapath.actions import EXPLICIT_MISS, CheckPktLen, Controlle
 from pyovn.vswitch.datapath.megaflow import ShortenTimeouts
 from pyovn.vswitch.model.action_set import in_order
 from pyovn.vswitch.model.bridge import meter_of
-from pyovn.vswitch.model.frozen_state import is_header
 from pyovn.vswitch.model.meters import CONTROLLER_METER
 from pyovn.vswitch.xlate import learning, output, sampling, selection, steps, tags, tracking
+from pyovn.vswitch.xlate.assignment import Assignment
 from pyovn.vswitch.xlate.context import (
     ActionFrame,
     OnCopy,
@@ -45,9 +43,7 @@ from pyovn.vswitch.xlate.context import (
 from pyovn.vswitch.xlate.hashing import named_hash
 from pyovn.vswitch.xlate.loads import Link
 from pyovn.vswitch.xlate.pipeline import go_to, look_up, performs, run_apart
-from pyovn.vswitch.xlate.prerequisites import PORT_FIELDS, PORTS, has_header
-
-_OF_IP: Final = (Need.IP, Need.IPV4, Need.IPV6)
+from pyovn.vswitch.xlate.prerequisites import has_header
 
 
 @performs(act.Output)
@@ -126,19 +122,7 @@ def _resubmit(xlate: Xlate, action: act.Resubmit, frame: ActionFrame) -> None:
 @performs(act.ModField)
 @performs(act.SetField)
 def _set_field(xlate: Xlate, action: act.SetField, frame: ActionFrame) -> None:
-    field = action.field
-    if is_header(field.slot):
-        # `mod_tp_src` and `mod_tp_dst` apply to any protocol with ports.
-        is_any_port = type(action) is act.ModField and field.need in PORTS
-        if not (any(has_header(xlate, each) for each in PORT_FIELDS) if is_any_port else has_header(xlate, field)):
-            caution(xlate, f"unmet prerequisites for {field.name}, set_field ignored")
-            return
-        if field.need in _OF_IP:
-            # Match on the protocol too, because it determines which L4 checksum must be updated.
-            peek(xlate, slot.NW_PROTO)
-        # Forget the mirrors that have received the packet, so that the changed packet is mirrored again.
-        xlate.mirrored.clear()
-    put(xlate, field, action.value, action.mask)
+    Assignment(action).run(xlate, frame)
 
 
 @performs(act.Move)
@@ -254,7 +238,7 @@ def _pop_vlan(xlate: Xlate, action: act.PopVlan, frame: ActionFrame) -> None:
 
 @performs(act.Ct)
 def _ct(xlate: Xlate, action: act.Ct, frame: ActionFrame) -> None:
-    tracking.through_tracker(xlate, action)
+    tracking.Tracking(action).run(xlate, frame)
 
 
 @performs(act.CtClear)

@@ -25,6 +25,7 @@ from pyovn.vswitch.datapath.actions import (
     SetFields,
     Userspace,
     leaves_as_it_is,
+    make_set_fields,
     without_final_copy,
 )
 from pyovn.vswitch.datapath.megaflow import Learning
@@ -38,7 +39,7 @@ from pyovn.vswitch.model.ofproto import Ofproto, recirc_point, with_userdata
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import Rule, Tally
 from pyovn.vswitch.xlate.fields import Fields
-from pyovn.vswitch.xlate.loads import is_port, parts_of
+from pyovn.vswitch.xlate.loads import Load, is_port, parts_of
 
 MAX_DEPTH: Final = 64
 MAX_RESUBMITS: Final = 4096
@@ -55,8 +56,10 @@ for at most `MAX_COPIES` actions and buckets in total.
 """
 
 _BY_ACTION: Final[int] = PacketInReason.ACTION
+_TRACKED: Final[int] = TRACKED
+_NOT_MIRRORED: Final[frozenset[str]] = frozenset()
 
-MAX_PUSHES = 65536 // 5
+MAX_PUSHES: Final = 65536 // 5
 """The maximum depth of the `push` stack: the number of register values that fit on Open vSwitch's stack."""
 
 
@@ -166,14 +169,14 @@ class Xlate:
         self.frames = [
             ActionFrame(todo.actions, todo.table, todo.cookie, todo.depth, reason=todo.reason) for todo in state.todo
         ]
-        self.stack = list(state.stack)
+        self.stack = list(state.stack) if state.stack else []
         """The stack of the `push` and `pop` actions, as (value, width in bits)."""
-        self.action_set = list(state.action_set)
+        self.action_set = list(state.action_set) if state.action_set else []
         self.tracked = self.was_tracked = state.tracked
         self.tunnelled = state.tunnelled
         self.hashed = state.hashed
         self.is_new = state.is_new
-        self.mirrored = set(state.mirrored)
+        self.mirrored: set[str] = set(state.mirrored) if state.mirrored else set()
         self.membership = state.membership
         self.budget = MAX_RESUBMITS
         """The number of look-ups that are still allowed."""
@@ -244,10 +247,16 @@ def write(xlate: Xlate, target: Subfield, value: int) -> None:
 
 def put(xlate: Xlate, entry: Field, value: int, mask: int) -> None:
     """Set the bits of a field under `mask` to a constant."""
-    for part in parts_of(entry, value, mask):
-        store(xlate, part.at, part.value, part.mask)
+    for load in loads_to_put(entry, value, mask):
+        store(xlate, load.at, load.value, load.mask)
+
+
+def loads_to_put(entry: Field, value: int, mask: int) -> list[Load]:
+    """The writes to `PacketFields` that set the bits of a field under `mask`."""
+    loads = parts_of(entry, value, mask)
     if entry.slot == slot.VLAN_TCI and entry.bits < 16:
-        store(xlate, slot.VLAN_TCI, slot.VLAN_PRESENT, slot.VLAN_PRESENT)
+        loads.append(Load(slot.VLAN_TCI, slot.VLAN_PRESENT, slot.VLAN_PRESENT))
+    return loads
 
 
 def store(xlate: Xlate, at: int, value: int, mask: int) -> None:
@@ -268,7 +277,7 @@ def commit(xlate: Xlate) -> None:
     if not pending:
         return
     slots = tuple([(at, ~pending[at], xlate.flow[at] & pending[at]) for at in sorted(pending)])
-    xlate.actions.append(SetFields(slots))
+    xlate.actions.append(make_set_fields((slots,)))
     pending.clear()
 
 
@@ -298,7 +307,7 @@ def frozen(xlate: Xlate, todo: tuple[Todo, ...], *, tracked: bool = False, was_c
         tuple(xlate.action_set),
         is_tracked(xlate) or tracked,
         xlate.tunnelled,
-        frozenset(xlate.mirrored),
+        frozenset(xlate.mirrored) if xlate.mirrored else _NOT_MIRRORED,
         tuple([(at, flow[at] & mask, mask) for at, mask in sorted(flow.tunnel.items())]) if flow.tunnel else (),
         False,
         xlate.is_new,
@@ -422,8 +431,8 @@ def exceed(xlate: Xlate, excess: Excess) -> None:
 def is_tracked(xlate: Xlate) -> bool:
     """Whether the packet has connection tracking state, from an earlier pass or from the host's own stack."""
     if not xlate.tracked:
-        consult(xlate, slot.CT_STATE, TRACKED)
-    return xlate.tracked or bool(xlate.flow[slot.CT_STATE] & TRACKED)
+        consult(xlate, slot.CT_STATE, _TRACKED)
+    return xlate.tracked or bool(xlate.flow[slot.CT_STATE] & _TRACKED)
 
 
 def forget_connection(xlate: Xlate) -> None:

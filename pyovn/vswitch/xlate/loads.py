@@ -21,6 +21,7 @@ from pyovn.vswitch.model.classifier import Partition, partition_of
 from pyovn.vswitch.model.rule import Rule
 
 NO_TABLE: Final = -1
+_NO_METADATA: Final = -1
 
 
 @final
@@ -45,6 +46,7 @@ class Loads:
                 load if old is None else Load(load.at, old.value & ~load.mask | load.value, old.mask | load.mask)
             )
         self.items = list(merged.values())
+        self.sets_metadata = slot.METADATA in merged
         self.writes: list[int] = []
         """The same loads in the format of `Megaflow.writes`."""
         for load in self.items:
@@ -64,6 +66,7 @@ class Link:
         self.loads = loads
         self.table = table
         self._last: Partition | None = None
+        self._last_metadata = _NO_METADATA
 
     def partition(self, bridge: Bridge, metadata: int) -> Partition:
         """The partition of the next look-up.
@@ -71,9 +74,13 @@ class Link:
         Most flows match one `metadata`, so it is the same as last time, unless that has no flows.
         """
         last = self._last
-        if last is None or last.metadata is None or last.metadata != metadata or not last.counts:
-            last = self._last = partition_of(table_of(bridge, self.table), metadata)
-        return last
+        if last is not None and self._last_metadata == metadata and last.counts:
+            return last
+        table = table_of(bridge, self.table) if last is None else last.table
+        partition = self._last = partition_of(table, metadata)
+        # Ask again after the common partition, because this `metadata` may get its own at any time.
+        self._last_metadata = _NO_METADATA if partition.metadata is None else metadata
+        return partition
 
 
 _NO_LINK: Final = Link(None, NO_TABLE)

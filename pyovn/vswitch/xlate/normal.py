@@ -6,6 +6,7 @@ A bond counts as one port.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Final
 
 from pyovn.openflow.message import PortConfig
 from pyovn.packet import slot
@@ -20,8 +21,8 @@ from pyovn.vswitch.model.port import BridgePort, VlanConfig
 from pyovn.vswitch.xlate.context import Xlate, consult, depend, peek, remark
 from pyovn.vswitch.xlate.snooping import choose_ports, is_ip_multicast
 
-_RESERVED = 0x0180C2000000
-_MULTICAST = 1 << 40
+_RESERVED: Final = 0x0180C2000000
+_MULTICAST: Final = 1 << 40
 
 
 def forward(xlate: Xlate) -> tuple[list[BridgePort], int]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import partial
+from typing import Final
 
 from pyovn.openflow import ports
 from pyovn.openflow.action import Bundle
@@ -40,8 +41,8 @@ from pyovn.vswitch.xlate.pipeline import run_apart
 from pyovn.vswitch.xlate.sampling import sample_for_ipfix
 from pyovn.vswitch.xlate.selection import DP_HASH
 
-_NOT_FORWARDING = int(PortConfig.NO_FWD)
-_DSCP = 0xFC
+_NOT_FORWARDING: Final = int(PortConfig.NO_FWD)
+_DSCP: Final = 0xFC
 
 
 def to_port(xlate: Xlate, number: int, max_len: int = 0) -> None:

@@ -73,7 +73,7 @@ def _record(xlate: Xlate, flow: ListFields, start: Partition) -> Segment:
         registers = [(at, mask & ~loaded.get(at, 0)) for at, mask in pipeline_terms(partition)]
         link = link_of(rule)
         own_loads = [] if link.loads is None else link.loads.items
-        if any(starmap(_may_hold_address, registers)) or any(load.at == slot.METADATA for load in own_loads):
+        if any(starmap(_may_hold_address, registers)) or (link.loads is not None and link.loads.sets_metadata):
             break
         segment.partitions.append(partition)
         segment.rules.append(rule)

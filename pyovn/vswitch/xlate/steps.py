@@ -1,5 +1,5 @@
 """Prepared forms of the actions that OVN's flows use most: loading, moving, pushing and popping fields, `resubmit` and
-`clone`.
+`clone`. Those of `ct` and `set_field` are in `tracking.py` and `assignment.py`.
 
 A flow's actions are prepared when a packet first hits the flow. The prepared forms give the same result as
 `actions.py`; traces use `actions.py`, and the tests compare the two.
@@ -15,6 +15,7 @@ from pyovn.openflow.fields import Need, Subfield
 from pyovn.packet import slot
 from pyovn.vswitch.model.frozen_state import NO_FLOW
 from pyovn.vswitch.model.rule import Rule
+from pyovn.vswitch.xlate.assignment import Assignment
 from pyovn.vswitch.xlate.context import MAX_DEPTH, ActionFrame, OnCopy, Step, Xlate, push
 from pyovn.vswitch.xlate.list_fields import ListFields
 from pyovn.vswitch.xlate.loads import (
@@ -32,6 +33,7 @@ from pyovn.vswitch.xlate.loads import (
 from pyovn.vswitch.xlate.pipeline import PERFORM, begin_flow, look_up, run_apart
 from pyovn.vswitch.xlate.prerequisites import has_header
 from pyovn.vswitch.xlate.shortcuts import replay_segment
+from pyovn.vswitch.xlate.tracking import Tracking
 
 _MAX_CHAIN: Final = 256
 """The maximum number of look-ups in a chain: each goes to a later table, and table ids have 8 bits."""
@@ -57,10 +59,12 @@ def _follow_chain(xlate: Xlate, link: Link) -> Rule | None:
     """Returns the first flow that does more than load registers and resubmit, or None on a miss."""
     flow = xlate.flow
     bridge = xlate.bridge
+    lists = flow if isinstance(flow, ListFields) else None
+    metadata = flow[slot.METADATA]
     while True:
-        partition = link.partition(bridge, flow[slot.METADATA])
-        if isinstance(flow, ListFields):
-            segment = replay_segment(xlate, flow, partition)
+        partition = link.partition(bridge, metadata)
+        if lists is not None:
+            segment = replay_segment(xlate, lists, partition)
             if segment.last is not None:
                 return segment.last
             partition = segment.following
@@ -73,8 +77,11 @@ def _follow_chain(xlate: Xlate, link: Link) -> Rule | None:
         link = link_of(rule)
         if link.table == NO_TABLE:
             return rule
-        if link.loads is not None:
-            flow.load(link.loads)
+        loads = link.loads
+        if loads is not None:
+            flow.load(loads)
+            if loads.sets_metadata:
+                metadata = flow[slot.METADATA]
 
 
 @final
@@ -201,7 +208,7 @@ class _Other(Step):
 
 def prepare(actions: Actions) -> list[Step]:
     """Prepare one step for each action. In a run of loads, the first step does them all and skips the rest."""
-    steps = [_step(action) for action in actions]
+    steps: list[Step] = [_Other(action) if is_load(action) else _step(action) for action in actions]
     start = 0
     while start < len(actions):
         end = start
@@ -219,6 +226,10 @@ def _step(action: Action) -> Step:
         return _Resubmit(table)
     if type(action) is act.Clone:
         return _Clone(action.actions)
+    if type(action) is act.Ct:
+        return Tracking(action)
+    if isinstance(action, act.SetField):
+        return Assignment(action)
     if type(action) is act.Move and _is_plain(action.source) and _is_plain(action.target):
         return _Move(action)
     if type(action) is act.Push and _is_plain(action.source):

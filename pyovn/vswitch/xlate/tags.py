@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from pyovn.openflow import action as act
 from pyovn.openflow import ports
 from pyovn.openflow.message import GroupType
@@ -11,7 +13,7 @@ from pyovn.packet.packet import BOTTOM, DEFAULT_TTL, MPLS_TYPES, new_label
 from pyovn.vswitch.datapath.actions import Reshape, Shape
 from pyovn.vswitch.xlate.context import Xlate, commit, consult, peek, store
 
-VLAN_TYPES = (ETH_VLAN, ETH_QINQ)
+VLAN_TYPES: Final = (ETH_VLAN, ETH_QINQ)
 
 
 def reshaped(flow: PacketFields, op: Reshape) -> dict[int, int]:

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from ipaddress import ip_address
+from typing import Final, TypeAlias, final
 
 from pyovn.core.caches import clearable_cache
 from pyovn.openflow import action as act
+from pyovn.openflow.fields import Subfield
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4
 from pyovn.vswitch.conntrack.table import NEW
-from pyovn.vswitch.datapath.actions import Ct, CtClear, Nat
+from pyovn.vswitch.datapath.actions import CtClear, Nat, make_ct
 from pyovn.vswitch.model.frozen_state import from_table
 from pyovn.vswitch.xlate.context import (
     ActionFrame,
+    Step,
     Xlate,
     commit,
     consult,
@@ -37,27 +40,78 @@ _SHARED = (
 """Each packet field, paired with the corresponding field of the conntrack original tuple."""
 
 _HELPERS = {21: "ftp", 69: "tftp"}
+_CLEAR: Final = CtClear()
+
+_Masked: TypeAlias = tuple[int, int]
+"""A value and its mask."""
 
 
-def through_tracker(xlate: Xlate, action: act.Ct) -> None:
-    """Send the packet through connection tracking; a tracked copy continues in the given table."""
-    zone = action.zone if isinstance(action.zone, int) else read(xlate, action.zone)
-    mark, label = _marks(xlate, action)
-    if action.alg:
-        peek(xlate, slot.NW_PROTO)
-    commit(xlate)
-    then = None
-    is_observed = action.commit and bool(xlate.ofproto.observers.by_name)
-    if is_observed:
-        note_if_new(xlate)
-    if action.table != act.THIS_TABLE:
-        then = point_for(xlate, frozen(xlate, from_table(action.table), tracked=True, was_committed=is_observed))
-    nat = _nat(action)
-    xlate.may_be_translated |= nat is not None
-    xlate.actions.append(
-        Ct(zone & 0xFFFF, action.commit, action.force, mark, label, nat, then, False, _HELPERS.get(action.alg, ""))
-    )
-    forget_connection(xlate)
+@final
+class _Write:
+    """An action within `exec`, which writes some bits of the connection's mark or label."""
+
+    def __init__(self, action: act.SetField | act.Move) -> None:
+        self.source: Subfield | None = None
+        """The bits that `move` copies to bit `offset`. Without them, the constant `value` is written."""
+        self.offset = 0
+        self.value = 0
+        if isinstance(action, act.SetField):
+            self.at = action.field.slot
+            self.mask = action.mask
+            self.value = action.value
+        else:
+            self.at = action.target.field.slot
+            self.mask = action.target.mask
+            self.source = action.source
+            self.offset = action.target.offset
+
+    def after(self, xlate: Xlate, before: _Masked | None) -> _Masked:
+        """The bits that are written if this action follows those that wrote `before`."""
+        value = self.value if self.source is None else read(xlate, self.source) << self.offset
+        if before is None:
+            return value & self.mask, self.mask
+        old_value, old_mask = before
+        return old_value & ~self.mask | value & self.mask, old_mask | self.mask
+
+
+@final
+class Tracking(Step):
+    """Sends the packet through connection tracking; a tracked copy continues in the action's table."""
+
+    def __init__(self, action: act.Ct) -> None:
+        self._zone = action.zone
+        self._commits = action.commit
+        self._forces = action.force
+        self._table = action.table
+        self._has_alg = bool(action.alg)
+        self._helper = _HELPERS.get(action.alg, "")
+        self._nat = _nat(action)
+        self._writes = [_Write(part) for part in action.actions if isinstance(part, (act.SetField, act.Move))]
+
+    def run(self, xlate: Xlate, frame: ActionFrame) -> None:
+        zone = self._zone if isinstance(self._zone, int) else read(xlate, self._zone)
+        mark: _Masked | None = None
+        label: _Masked | None = None
+        for write in self._writes:
+            if write.at == slot.CT_MARK:
+                mark = write.after(xlate, mark)
+            elif write.at == slot.CT_LABEL:
+                label = write.after(xlate, label)
+        if self._has_alg:
+            peek(xlate, slot.NW_PROTO)
+        commit(xlate)
+
+        is_observed = self._commits and bool(xlate.ofproto.observers.by_name)
+        if is_observed:
+            note_if_new(xlate)
+        then = None
+        if self._table != act.THIS_TABLE:
+            then = point_for(xlate, frozen(xlate, from_table(self._table), tracked=True, was_committed=is_observed))
+        xlate.may_be_translated |= self._nat is not None
+        xlate.actions.append(
+            make_ct((zone & 0xFFFF, self._commits, self._forces, mark, label, self._nat, then, False, self._helper))
+        )
+        forget_connection(xlate)
 
 
 def note_if_new(xlate: Xlate) -> None:
@@ -69,30 +123,8 @@ def note_if_new(xlate: Xlate) -> None:
 def clear(xlate: Xlate) -> None:
     """Clear the packet's connection tracking state."""
     if is_tracked(xlate):
-        xlate.actions.append(CtClear())
+        xlate.actions.append(_CLEAR)
     forget_connection(xlate)
-
-
-def _marks(xlate: Xlate, action: act.Ct) -> tuple[tuple[int, int] | None, tuple[int, int] | None]:
-    """The mark and label set by `exec`, as (value, mask)."""
-    marks: dict[int, tuple[int, int]] = {}
-    for part in action.actions:
-        if type(part) is act.Nat:
-            continue
-        if isinstance(part, act.SetField):
-            at = part.field.slot
-            value = part.value
-            mask = part.mask
-        elif isinstance(part, act.Move):
-            target = part.target
-            at = target.field.slot
-            value = read(xlate, part.source) << target.offset
-            mask = target.mask
-        else:
-            continue
-        old_value, old_mask = marks.get(at, (0, 0))
-        marks[at] = (old_value & ~mask | value & mask, old_mask | mask)
-    return marks.get(slot.CT_MARK), marks.get(slot.CT_LABEL)
 
 
 def _nat(action: act.Ct) -> Nat | None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import cache
+from typing import Final
 
 from pyovn.core.coverage import counter
 from pyovn.packet import slot
@@ -32,9 +33,9 @@ from pyovn.vswitch.xlate.tracking import note_if_new
 
 assert actions.__name__ and PERFORM, "the actions are registered when their module is imported"
 
-TRANSLATIONS = counter("xlate_actions")
+TRANSLATIONS: Final = counter("xlate_actions")
 FALLBACKS = counter("xlate_without_words")
-DROPS = {
+DROPS: Final = {
     None: counter("drop_action_of_pipeline"),
     Excess.DEPTH: counter("drop_action_recursion_too_deep"),
     Excess.RESUBMITS: counter("drop_action_too_many_resubmit"),
@@ -47,7 +48,7 @@ def translate(
 ) -> tuple[Megaflow, Xlate]:
     """The megaflow for a packet at a recirculation point, and the translation's final state.
 
-    Nothing is learned or counted.
+    Nothing is learned or counted. `flow` is not changed, and becomes the megaflow's key.
     """
     TRANSLATIONS.count += 1
     state = point.state
@@ -110,7 +111,7 @@ def _translate(xlate: Xlate, point: RecircPoint, flow: PacketFields) -> tuple[Me
         observe(xlate)
 
     dp_actions = () if xlate.failed else without_final_copy(xlate.actions)
-    megaflow = Megaflow(point, flow.copy(), xlate.flow.mask(), dp_actions)
+    megaflow = Megaflow(point, flow, xlate.flow.mask(), dp_actions)
     megaflow.policers = () if port is None else port.policers
     megaflow.is_slow = xlate.is_slow
     megaflow.learning = () if xlate.failed else tuple(xlate.learning)

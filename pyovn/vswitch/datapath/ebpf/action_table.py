@@ -9,13 +9,12 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
-from struct import Struct
-from typing import Final
+from typing import Final, final
 
+from pyovn.core.binary import BytesWriter, write_u32_le
 from pyovn.openflow.message import MeterFlag
 from pyovn.runtime.linux.bpf_loader import Maps
-from pyovn.vswitch.datapath.ebpf.actions import Step, Steps
+from pyovn.vswitch.datapath.ebpf.actions import Step, in_order
 from pyovn.vswitch.datapath.ebpf.program.actions import ACTIONS, Kind
 from pyovn.vswitch.datapath.ebpf.program.meter import METERS, Band, Meter
 from pyovn.vswitch.datapath.ebpf.slots import FullError, SlotAllocator, UntypedArray
@@ -25,34 +24,38 @@ MAX_SPARE_SLOTS = 4096
 """A sixteenth of the table of actions, up to this many slots, is reserved for packets whose actions have no
 other room.
 """
-_ACTION: Final = Struct("=4I")
+_METER: Final = int(Kind.METER)
 
 
-@dataclass(eq=False)
+@final
 class Actions:
     """An action list in the kernel, shared by all flows and packets with the same actions."""
 
-    first: int
-    """The slot of the first action; 0 for an empty list."""
-    slots: list[int]
-    meters: list[MeterState]
-    users: int = 0
-    """The number of kernel flows that have these actions."""
+    def __init__(self) -> None:
+        self.first = 0
+        """The slot of the first action; 0 for an empty list."""
+        self.slots: list[int] = []
+        self.meters: tuple[MeterState, ...] = ()
+        self.users = 0
+        """The number of kernel flows that have these actions."""
 
 
+@final
 class ActionTable:
     """The eBPF map of actions, and the meters that the actions refer to."""
 
     def __init__(self, maps: Maps) -> None:
         self.array = maps.array(ACTIONS)
-        self._smaller: UntypedArray | None = None
-        """The previous map, while some devices have the program that uses it."""
+        self._stride = self.array.stride
+        self._memories = [self.array.memory]
+        """The memory of the map, and that of the previous map while some devices have the program that uses it."""
         self._meters: UntypedArray = maps.array(METERS)
         self._numbers = SlotAllocator(self.array.length)
         self._meter_numbers = SlotAllocator(METERS.length)
         self.steps: dict[int, Step] = {}
         """The encoded actions by their index in the map. An entry stays until the index is reused."""
-        self._by_steps: dict[Steps, Actions] = {}
+        self._by_steps: dict[tuple[object, ...], Actions] = {}
+        """The action lists by the `_signature` of their steps."""
         self._spare: deque[int] = deque()
         """The reserved slots that are free, the longest unused first."""
         self._spare_count = 0
@@ -63,20 +66,21 @@ class ActionTable:
         self.inherited_ports: set[int] = set()
         """The output ports of a previous process's flows."""
 
-    def place(self, steps: Steps) -> Actions:
+    def place(self, steps: Step | None) -> Actions:
         """Write an action list to the kernel, or reuse an equal one.
 
         If no flow uses it, it stays valid until `REST_S` after the next `tidy`.
         """
-        placed = self._by_steps.get(steps)
+        signature = _signature(steps)
+        placed = self._by_steps.get(signature)
         if placed is None:
-            placed = Actions(0, [], [])
+            placed = Actions()
             try:
-                placed.first = self._write(steps, placed, self._numbers.take)
+                placed.first = self._write(steps, placed, is_spare=False)
             except FullError:
                 self._free(placed)
                 raise
-            self._by_steps[steps] = placed
+            self._by_steps[signature] = placed
         return placed
 
     def reserve_spare_slots(self) -> None:
@@ -87,7 +91,7 @@ class ActionTable:
                 self._spare.append(self._numbers.take())
                 self._spare_count += 1
 
-    def place_once(self, steps: Steps, awaited: Callable[[], set[int]]) -> Actions:
+    def place_once(self, steps: Step | None, awaited: Callable[[], set[int]]) -> Actions:
         """Write an action list to the reserved slots, for one packet that is injected at once.
 
         The kernel executes an injected packet during the write. So these slots need no grace period, unless an upcall
@@ -95,9 +99,9 @@ class ActionTable:
         """
         if len(self._spare) < _size_of(steps):
             self.reclaim_spare_slots(awaited)
-        placed = Actions(0, [], [])
+        placed = Actions()
         self._in_spare_slots.append(placed)
-        placed.first = self._write(steps, placed, self._take_spare)
+        placed.first = self._write(steps, placed, is_spare=True)
         return placed
 
     def _take_spare(self) -> int:
@@ -119,31 +123,39 @@ class ActionTable:
                 kept.append(placed)
         self._in_spare_slots = kept
 
-    def _write(self, steps: Steps, placed: Actions, take_slot: Callable[[], int]) -> int:
+    def _write(self, steps: Step | None, placed: Actions, *, is_spare: bool) -> int:
         """Write actions as a linked list, and return the slot of the first. `placed` collects the slots and meters.
 
         The list is written from its end, because each action holds the slot of the next.
         """
         next_slot = 0
-        for step in reversed(steps):
-            if isinstance(step.other, int):
-                other = step.other
-            else:
-                other = self._write(step.other, placed, take_slot)
+        for step in reversed(in_order(steps)):
+            other = step.other
+            if step.branch is not None:
+                other = self._write(step.branch, placed, is_spare=is_spare)
 
             number = step.number
-            if step.kind is Kind.METER and isinstance(step.subject, MeterState):
+            if step.kind == _METER and isinstance(step.subject, MeterState):
                 number = self._use_meter(step.subject, placed)
 
-            at = take_slot()
+            content = BytesWriter()
+            write_u32_le(content, step.kind)
+            write_u32_le(content, next_slot)
+            write_u32_le(content, other)
+            write_u32_le(content, number)
+            content.write(step.arguments)
+
+            at = self._take_spare() if is_spare else self._numbers.take()
             placed.slots.append(at)
-            content = _ACTION.pack(step.kind, next_slot, other, number) + step.arguments
-            self.array[at] = content
-            if self._smaller is not None:
-                self._smaller[at] = content
+            self._store(at, content.getvalue())
             self.steps[at] = step
             next_slot = at
         return next_slot
+
+    def _store(self, at: int, content: bytes) -> None:
+        start = at * self._stride
+        for memory in self._memories:
+            memory[start : start + len(content)] = content
 
     def _use_meter(self, meter: MeterState, placed: Actions) -> int:
         """Count a use of a meter, and return its slot. The first use writes the meter to the kernel."""
@@ -152,7 +164,7 @@ class ActionTable:
             self._meter_slots[meter] = at
             self._meters[at] = Meter()
             self._sync_meter(meter)
-        placed.meters.append(meter)
+        placed.meters += (meter,)
         self._meter_users[meter] += 1
         return self._meter_slots[meter]
 
@@ -177,13 +189,14 @@ class ActionTable:
 
     def add_map(self, maps: Maps) -> None:
         """Copy the actions to the new, larger map of `maps`. Both maps get the further actions until `drop_old_map`."""
-        self._smaller = self.array
+        smaller = self.array
         self.array = maps.array(ACTIONS)
-        self.array.words[: len(self._smaller.words)] = self._smaller.words
+        self.array.words[: len(smaller.words)] = smaller.words
+        self._memories.append(self.array.memory)
 
     def drop_old_map(self) -> None:
         """Stop writing to the smaller map, and start using the slots that only the larger one has."""
-        self._smaller = None
+        self._memories = [self.array.memory]
         self._numbers.length = self.array.length
 
     def count_meters(self) -> None:
@@ -193,9 +206,9 @@ class ActionTable:
 
     def tidy(self) -> None:
         """Free the action lists that no flow uses."""
-        unused = [steps for steps, placed in self._by_steps.items() if not placed.users]
-        for steps in unused:
-            self._free(self._by_steps.pop(steps))
+        unused = [signature for signature, placed in self._by_steps.items() if not placed.users]
+        for signature in unused:
+            self._free(self._by_steps.pop(signature))
 
     def _free(self, placed: Actions) -> None:
         for at in placed.slots:
@@ -243,13 +256,23 @@ class ActionTable:
             at = action.next
 
 
-def _size_of(steps: Steps) -> int:
+def _signature(steps: Step | None) -> tuple[object, ...]:
+    """A value that is equal for equal lists of steps."""
+    parts: list[object] = []
+    step = steps
+    while step is not None:
+        parts.append(step.kind)
+        parts.append(step.number)
+        parts.append(step.other if step.branch is None else _signature(step.branch))
+        parts.append(step.arguments)
+        parts.append(step.subject)
+        step = step.rest
+    return tuple(parts)
+
+
+def _size_of(steps: Step | None) -> int:
     """The number of slots that an action list takes, with its branches."""
-    size = len(steps)
-    for step in steps:
-        if not isinstance(step.other, int):
-            size += _size_of(step.other)
-    return size
+    return sum(1 + _size_of(step.branch) for step in in_order(steps))
 
 
 def _move_counters(kernel: Meter | Band, userspace: MeterState | Bucket) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from array import array
 from collections.abc import Mapping, Sequence
 from struct import Struct
-from typing import NamedTuple, TypeAlias
+from typing import Any, Final, TypeAlias, final
 from zlib import crc32
 
 from pyovn.core.caches import clearable_cache
@@ -25,6 +25,15 @@ from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import TunnelConfig
 from pyovn.vswitch.tunnel.encap import header_of
 
+_SET: Final = int(Kind.SET)
+_RECIRC: Final = int(Kind.RECIRC)
+_CT: Final = int(Kind.CT)
+_CT_CLEAR: Final = int(Kind.CT_CLEAR)
+_OUTPUT: Final = int(Kind.OUTPUT)
+_TUNNEL: Final = int(Kind.TUNNEL)
+_CLONE: Final = int(Kind.CLONE)
+"""The most common kinds as plain numbers, which compiled code need not look up."""
+
 _CHANGE = Struct("=3q")
 _LINK_SLOTS = frozenset((slot.PKT_MARK, slot.ETH_SRC, slot.ETH_DST, slot.VLAN_TCI))
 _IP_SLOTS = _LINK_SLOTS | {slot.NW_TOS, slot.NW_TTL, slot.TP_SRC, slot.TP_DST}
@@ -42,107 +51,141 @@ class UnsupportedError(Exception):
     """The eBPF program does not support the action."""
 
 
-class Step(NamedTuple):
-    """An action in the encoding of the eBPF program."""
+@final
+class Step:
+    """An action in the encoding of the eBPF program (`program.actions.Action`), with the actions that follow it."""
 
-    kind: Kind
-    number: int
-    other: Steps | int
-    arguments: bytes
-    subject: _Subject | None
-    """The original output action, in case ovs-vswitchd has to send the packet itself, or the meter of a
-    meter action.
+    def __init__(self, kind: int, rest: Step | None, number: int = 0, arguments: bytes = b"") -> None:
+        self.kind = kind
+        self.rest = rest
+        self.number = number
+        self.arguments = arguments
+        self.other = 0
+        self.branch: Step | None = None
+        """The steps whose first slot takes the place of `other`, for a clone or a check of the packet's length."""
+        self.subject: _Subject | None = None
+        """The original output action, in case ovs-vswitchd has to send the packet itself, or the meter of a meter
+        action.
+        """
+
+
+def in_order(first: Step | None) -> list[Step]:
+    """A step and those that follow it, without their branches."""
+    steps = []
+    step = first
+    while step is not None:
+        steps.append(step)
+        step = step.rest
+    return steps
+
+
+def encode(actions: Sequence[DpAction], eth_type: int, ports: Mapping[str, int]) -> Step | None:
+    """Encode actions for packets of one Ethernet type, and return the first step, if there is any.
+
+    `ports` maps names to datapath port numbers. Raises `UnsupportedError` for an action that the eBPF program lacks.
     """
-
-
-Steps: TypeAlias = tuple[Step, ...]
-
-
-def _before(
-    kind: Kind,
-    rest: Steps,
-    number: int = 0,
-    other: Steps | int = 0,
-    arguments: bytes = b"",
-    *,
-    subject: _Subject | None = None,
-) -> Steps:
-    """Prepend a step to the steps in `rest`."""
-    return Step(kind, number, other, arguments, subject), *rest
-
-
-def encode(actions: Sequence[DpAction], eth_type: int, ports: Mapping[str, int]) -> Steps:
-    """Encode actions for packets of one Ethernet type. `ports` maps names to datapath port numbers.
-
-    Raises `UnsupportedError` for an action that the eBPF program lacks.
-    """
-    rest: Steps = ()
-    for action in reversed(actions):
+    rest: Step | None = None
+    for position in range(len(actions) - 1, -1, -1):
+        action = actions[position]
         if type(action) is dp.Ct:
-            after = rest if action.then is None else _on_copy(_before(Kind.RECIRC, (), action.then.recirc_id), rest)
-            rest = _before(
-                Kind.CT,
-                after,
-                0,
-                0,
-                _ct(action.zone, action.commit, action.force, (action.mark, action.label), action.nat),
-            )
+            if action.then is not None:
+                rest = _on_copy(Step(_RECIRC, None, action.then.recirc_id), rest)
+            arguments = _ct(action.zone, action.commit, action.force, (action.mark, action.label), action.nat)
+            rest = Step(_CT, rest, 0, arguments)
         elif type(action) is dp.SetFields:
-            rest = _set(action.slots, eth_type) + rest
+            for count, changes in _set(action.slots, eth_type):
+                rest = Step(_SET, rest, count, changes)
+        elif type(action) is dp.Output or type(action) is dp.TunnelOutput:
+            rest = _output(action, rest, ports)
         elif type(action) is dp.CtClear:
-            rest = rest and _before(Kind.CT_CLEAR, rest)
+            rest = None if rest is None else Step(_CT_CLEAR, rest)
         elif type(action) is dp.Clone:
             rest = _on_copy(encode(action.actions, eth_type, ports), rest)
+        elif type(action) is dp.Recirc:
+            rest = _on_copy(_recirc(action, eth_type), rest)
         else:
-            rest = _encode(action, rest, eth_type, ports)
+            rest = _rare(action, rest)
     return rest
 
 
-def _on_copy(steps: Steps, rest: Steps) -> Steps:
-    return _before(Kind.CLONE, rest, other=steps) if steps and rest else steps or rest
+def _on_copy(steps: Step | None, rest: Step | None) -> Step | None:
+    """Run `steps` on a copy of the packet, unless nothing follows them."""
+    if steps is None or rest is None:
+        return steps or rest
+    clone = Step(_CLONE, rest)
+    clone.branch = steps
+    return clone
 
 
-def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, int]) -> Steps:
-    match action:
-        case dp.Output(port, 0, queue):
-            return _before(Kind.OUTPUT, rest, ports.get(port.name, 0), priority_of(queue), subject=action)
-        case dp.TunnelOutput(max_len=0):
-            number = ports.get(datapath_name(action.port), 0)
-            return _before(
-                Kind.TUNNEL,
-                rest,
-                number,
-                priority_of(action.queue),
-                _encap_bytes(action, action.port.tunnel),
-                subject=action,
-            )
-        case dp.Recirc(point, basis, chosen):
-            step = (*(() if chosen is None else _choice(chosen, eth_type)), *_before(Kind.RECIRC, (), point.recirc_id))
-            return _on_copy(step if basis is None else _before(Kind.HASH, step, basis), rest)
-        case dp.CheckPktLen(length, longer, other):
-            ways = [_before(Kind.RECIRC, (), each.recirc_id) for each in (other, longer)]
-            return _on_copy(_before(Kind.CHECK_PKT_LEN, ways[0], length, ways[1]), rest)
-        case dp.Reshape(Shape.PUSH_VLAN, tpid):
-            return _before(Kind.PUSH_VLAN, rest, (tpid or ETH_VLAN) << 16)
-        case dp.Reshape(Shape.POP_VLAN):
-            return _before(Kind.POP_VLAN, rest)
-        case dp.Meter(meter) if len(meter.drop_buckets) <= MAX_BANDS:
-            return _before(Kind.METER, rest, subject=meter)
-        case dp.Controller(meter=MeterState() as meter, userdata=userdata) if len(meter.drop_buckets) <= MAX_BANDS:
-            return _before(
-                Kind.METER, _before(Kind.USERSPACE, rest, userdata, subject=meter), other=True, subject=meter
-            )
-        case dp.Sample(probability, _, userdata):
-            return _before(Kind.USERSPACE, rest, userdata, int((1 - probability) * 0xFFFFFFFF))
-        case (
-            dp.Controller(meter=None, userdata=userdata) | dp.SlowPath(userdata=userdata) | dp.Snoop(userdata=userdata)
-        ):
-            return _before(Kind.PROTOCOL if isinstance(action, dp.SlowPath) else Kind.USERSPACE, rest, userdata)
+def _output(action: dp.Output | dp.TunnelOutput, rest: Step | None, ports: Mapping[str, int]) -> Step:
+    if action.max_len:
+        raise UnsupportedError
+    if isinstance(action, dp.Output):
+        step = Step(_OUTPUT, rest, ports.get(action.port.name, 0))
+    else:
+        number = ports.get(datapath_name(action.port), 0)
+        step = Step(_TUNNEL, rest, number, _encap_bytes(action, action.port.tunnel))
+    if action.queue:
+        step.other = priority_of(action.queue)
+    step.subject = action
+    return step
+
+
+def _recirc(action: dp.Recirc, eth_type: int) -> Step:
+    step = Step(_RECIRC, None, action.then.recirc_id)
+    if action.choice is not None:
+        for kind, count, arguments in reversed(_choice(action.choice, eth_type)):
+            step = Step(kind, step, count, arguments)
+    if action.hash_basis is not None:
+        step = Step(Kind.HASH, step, action.hash_basis)
+    return step
+
+
+def _rare(action: DpAction, rest: Step | None) -> Step | None:
+    if isinstance(action, dp.CheckPktLen):
+        check = Step(Kind.CHECK_PKT_LEN, Step(_RECIRC, None, action.other.recirc_id), action.length)
+        check.branch = Step(_RECIRC, None, action.longer.recirc_id)
+        return _on_copy(check, rest)
+    if isinstance(action, dp.Reshape):
+        return _reshape(action, rest)
+    if isinstance(action, dp.Meter):
+        return _meter(action.meter, rest)
+    if isinstance(action, dp.SlowPath):
+        return Step(Kind.PROTOCOL, rest, action.userdata)
+    if not isinstance(action, (dp.Controller, dp.Sample, dp.Snoop)):
+        raise UnsupportedError
+
+    upcall = Step(Kind.USERSPACE, rest, action.userdata)
+    if isinstance(action, dp.Sample):
+        upcall.other = int((1 - action.probability) * 0xFFFFFFFF)
+    elif isinstance(action, dp.Controller) and action.meter is not None:
+        upcall.subject = action.meter
+        guard = _meter(action.meter, upcall)
+        # A packet that exceeds this meter only skips the upcall.
+        guard.other = 1
+        return guard
+    return upcall
+
+
+def _reshape(action: dp.Reshape, rest: Step | None) -> Step:
+    if action.shape is Shape.PUSH_VLAN:
+        return Step(Kind.PUSH_VLAN, rest, (action.eth_type or ETH_VLAN) << 16)
+    if action.shape is Shape.POP_VLAN:
+        return Step(Kind.POP_VLAN, rest)
     raise UnsupportedError
 
 
+def _meter(meter: MeterState, rest: Step | None) -> Step:
+    if len(meter.drop_buckets) > MAX_BANDS:
+        raise UnsupportedError
+    step = Step(Kind.METER, rest)
+    step.subject = meter
+    return step
+
+
 @clearable_cache(4096)
-def _set(slots: tuple[tuple[int, int, int], ...], eth_type: int) -> Steps:
+def _set(slots: tuple[tuple[int, int, int], ...], eth_type: int) -> list[tuple[int, bytes]]:
+    """The number of changes and the arguments of each step that writes these fields."""
     fields = keys.fields_for(eth_type)
     written = 0
     values = 0
@@ -157,22 +200,22 @@ def _set(slots: tuple[tuple[int, int, int], ...], eth_type: int) -> Steps:
         written |= _TAG_TYPE.bits
     words = enumerate(zip(keys.words_of(written | values), keys.words_of(values)))
     changes = [_CHANGE.pack(word, ~bits, value) for word, (bits, value) in words if bits]
-    rest: Steps = ()
-    for at in range(0, len(changes), CHANGES):
-        some = changes[at : at + CHANGES]
-        rest = _before(Kind.SET, rest, len(some), arguments=b"".join(some))
-    return rest
+    groups = [changes[at : at + CHANGES] for at in range(0, len(changes), CHANGES)]
+    return [(len(group), b"".join(group)) for group in groups]
 
 
-def _choice(wanted: dp.Choice, eth_type: int) -> Steps:
+@clearable_cache(256)
+def _choice(wanted: dp.Choice, eth_type: int) -> list[tuple[int, int, bytes]]:
+    """The kind, the number and the arguments of each step that chooses a bucket."""
     fields = keys.fields_for(eth_type)
-    hashed = choice.Fields(crc32(f"({wanted.seed}, [".encode()))
+    hashed: Any = choice.Fields(crc32(f"({wanted.seed}, [".encode()))
     for location, at in zip(hashed.at, wanted.slots):
-        location.offset, location.size = fields[at].start, fields[at].end - fields[at].start
-    steps = _before(Kind.HASH_FIELDS, (), len(wanted.slots), arguments=bytes(hashed))
+        location.offset = fields[at].start
+        location.size = fields[at].end - fields[at].start
+    steps = [(int(Kind.HASH_FIELDS), len(wanted.slots), bytes(hashed))]
     for at in range(0, len(wanted.bucket_ids), choice.BUCKETS_A_STEP):
         some = wanted.bucket_ids[at : at + choice.BUCKETS_A_STEP]
-        steps += _before(Kind.DRAW, (), len(some), arguments=array("I", some).tobytes())
+        steps.append((int(Kind.DRAW), len(some), array("I", some).tobytes()))
     return steps
 
 
@@ -184,10 +227,11 @@ def address(number: int) -> Address:
 @clearable_cache(4096)
 def _ct(zone: int, commit: bool, force: bool, marks: tuple[_Masked, _Masked], wanted: dp.Nat | None) -> bytes:
     """The arguments of a `ct` step. `marks` are its mark and its label."""
+    mark, label = marks
     ct = conntrack.Ct(zone, commit, commit and force)
     if commit:
-        ct.mark, ct.mark_mask = marks[0] or (0, 0)
-        ct.label, ct.label_mask = [Label.from_buffer_copy(each.to_bytes(16)) for each in marks[1] or (0, 0)]
+        ct.mark, ct.mark_mask = mark or (0, 0)
+        ct.label, ct.label_mask = [Label.from_buffer_copy(each.to_bytes(16)) for each in label or (0, 0)]
     if wanted is not None:
         # Clamp the range so that only the low 32 bits of its addresses vary.
         addresses = (

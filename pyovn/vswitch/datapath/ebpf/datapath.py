@@ -17,33 +17,34 @@ import secrets
 import time
 from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
 from functools import partial
 from itertools import islice
-from typing import final
+from typing import Final, TypeAlias, final
 
 from pyovn.core.coverage import counter
 from pyovn.openflow.message import MeterFlag
 from pyovn.packet import slot
-from pyovn.packet.flow import SCTP, PacketFields, empty_flow
+from pyovn.packet.flow import ETH_QINQ, ETH_VLAN, SCTP, PacketFields
 from pyovn.packet.fragmentation import fragment
 from pyovn.packet.offload import whole_frames
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.datapath.actions import Clone, Controller, DpAction, Meter, Output, TunnelOutput, flattened
+from pyovn.vswitch.datapath.actions import Clone, Controller, DpAction, Meter, Output, TunnelOutput
 from pyovn.vswitch.datapath.ebpf import keys
 from pyovn.vswitch.datapath.ebpf.action_table import Actions, ActionTable
-from pyovn.vswitch.datapath.ebpf.actions import Step, Steps, UnsupportedError, encode
+from pyovn.vswitch.datapath.ebpf.actions import Step, UnsupportedError, encode
 from pyovn.vswitch.datapath.ebpf.connections import KernelConnections
 from pyovn.vswitch.datapath.ebpf.kernel import Kernel, TableSizes
-from pyovn.vswitch.datapath.ebpf.kernel_flows import FlowTable, KernelFlow, MaskedKey, MasksFullError, masked
+from pyovn.vswitch.datapath.ebpf.kernel_flows import FlowTable, KernelFlow, MasksFullError
+from pyovn.vswitch.datapath.ebpf.keys import KeyMask
 from pyovn.vswitch.datapath.ebpf.ports import Ports
 from pyovn.vswitch.datapath.ebpf.program.counters import Reason
 from pyovn.vswitch.datapath.ebpf.slots import REST_S, FullError
 from pyovn.vswitch.datapath.ebpf.tunnels import Tunnels
 from pyovn.vswitch.datapath.ebpf.upcalls import Upcall
 from pyovn.vswitch.datapath.inheritance import InheritedFlow
-from pyovn.vswitch.datapath.interface import DpPacket, KernelTable, Usage
+from pyovn.vswitch.datapath.interface import KernelTable, Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.datapath.packet import DpPacket
 from pyovn.vswitch.model.classifier import drain
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import BridgePort
@@ -61,9 +62,12 @@ GROWTH = 4
 LOG_INTERVAL_S = 60.0
 """The minimum time between two equal log lines about a table without room."""
 _BLOCKS_AT_ONCE = 32
-_INNER_TAG = keys.field("headers.inner_tag.tci")
+_INNER_TAG: Final = keys.field("headers.inner_tag.tci")
 _FROM_THE_KERNEL = keys.IN_PORT.bits | keys.RECIRC_ID.bits | keys.field("tunnel").bits
-_FOR_THE_SLOW_PATH = frozenset(map(int, (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE, Reason.UPCALL_PROTOCOL)))
+_FOR_THE_SLOW_PATH: Final = frozenset(map(int, (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE, Reason.UPCALL_PROTOCOL)))
+
+MaskedKey: TypeAlias = tuple[bytes, bytes]
+"""A mask as it is stored, and the values of a key under it."""
 
 
 @final
@@ -94,6 +98,7 @@ class _Installed:
         """
 
 
+@final
 class EbpfDatapath:
     """The `Datapath` interface for the eBPF program."""
 
@@ -155,12 +160,10 @@ class EbpfDatapath:
     def _packet_of(self, inherited: int) -> DpPacket:
         """A packet without a frame that has the fields of an inherited flow's key."""
         key = keys.GENERATION.replaced(keys.stored(inherited), self._generation)
-        flow = empty_flow()
-        for at, field in keys.fields_for(keys.ETH_TYPE.read(key)).items():
-            flow[at] = field.read(key)
-        tunnel = keys.read_metadata(key, flow)
         port = self._kernel.names.get(keys.IN_PORT.read(key), "")
-        return DpPacket(b"", flow, port, 0, 0, tunnel, _Handle(key, 0))
+        packet = DpPacket(b"", keys.flow_of(key), port, keys.tunnel_of(key))
+        packet.handle = _Handle(key, 0)
+        return packet
 
     def delete_inherited(self) -> Iterator[None]:
         """Deactivate the flows of a previous ovs-vswitchd at once.
@@ -233,30 +236,46 @@ class EbpfDatapath:
         except UnsupportedError:
             megaflow.slow_reason = "action"
 
-    def _install(self, installed: _Installed, key: bytes, megaflow_mask: int) -> Actions:
+    def _install(self, installed: _Installed, key: bytes, widest: KeyMask) -> Actions:
         """Add a kernel flow with the widest mask that fits, and return its actions.
 
         Raises `FullError` if a table has no room. No mask fits only if a previous process's masks fill the list.
         """
-        for mask, reserve in _masks_for(megaflow_mask, installed.eth_type):
-            flow_key = masked(key, mask)
-            if flow_key in installed.flows:
-                _, actions = installed.flows[flow_key]
-                return actions
+        actions = self._add_flow(installed, key, widest, reserve=RESERVED_MASKS, widest=widest)
+        if actions is None:
+            whole_fields = keys.whole_fields(widest, installed.eth_type)
+            actions = self._add_flow(installed, key, whole_fields, reserve=1, widest=widest)
+        if actions is None:
+            actions = self._add_flow(installed, key, keys.EXACT, reserve=0, widest=widest)
+        if actions is None:
+            raise FullError
+        return actions
 
-            actions = self._place_actions(installed.megaflow.metered_actions(), installed.eth_type)
-            try:
-                flow = self._flows.put(flow_key, actions.first, reserve)
-            except MasksFullError:
-                continue
+    def _add_flow(
+        self, installed: _Installed, key: bytes, mask: KeyMask, *, reserve: int, widest: KeyMask
+    ) -> Actions | None:
+        """Add a kernel flow, unless it exists, and return its actions.
 
-            installed.flows[flow_key] = (flow, actions)
-            self._owners[flow] = installed
-            actions.users += 1
-            if mask != megaflow_mask:
-                self._add_narrowed(flow, installed, flow_key)
+        Returns None if the mask would leave fewer than `reserve` entries free in its mask list.
+        """
+        values = mask.apply(key)
+        flow_key = (mask.stored, values)
+        if installed.flows and flow_key in installed.flows:
+            _, actions = installed.flows[flow_key]
             return actions
-        raise FullError
+
+        actions = self._place_actions(installed.megaflow.metered_actions(), installed.eth_type)
+        try:
+            flow = self._flows.put(mask, values, actions.first, reserve)
+        except MasksFullError:
+            return None
+
+        installed.flows[flow_key] = (flow, actions)
+        self._owners[flow] = installed
+        actions.users += 1
+        if mask.stored != widest.stored:
+            self._add_narrowed(flow, installed, flow_key)
+        return actions
 
     def _note_full_table(self) -> None:
         """Count a flow or an action list without room, and log it from time to time."""
@@ -309,10 +328,12 @@ class EbpfDatapath:
             usage = self._collect_usage(installed)
             if usage.packets:
                 usages.append(usage)
-            with suppress(FullError, UnsupportedError):
+            try:
                 self._replace_actions(installed, new.metered_actions())
-                self._installed[new] = self._installed.pop(old)
-                installed.megaflow = new
+            except (FullError, UnsupportedError):
+                continue
+            self._installed[new] = self._installed.pop(old)
+            installed.megaflow = new
 
         # An old megaflow is still installed only if it could not be modified.
         usages.extend(self.delete([old for old, _ in changes]))
@@ -321,6 +342,8 @@ class EbpfDatapath:
     def _replace_actions(self, installed: _Installed, actions: Sequence[DpAction]) -> None:
         for flow_key, (flow, old) in installed.flows.items():
             new = self._place_actions(actions, installed.eth_type)
+            if new is old:
+                continue
             self._flows.set_actions(flow, new.first)
             installed.flows[flow_key] = flow, new
             old.users -= 1
@@ -408,7 +431,7 @@ class EbpfDatapath:
             REFUSED.count += 1
         return True
 
-    def _place_for_packet(self, steps: Steps) -> Actions:
+    def _place_for_packet(self, steps: Step | None) -> Actions:
         """Write the actions of one packet to the kernel; if the table is full, to its reserved slots."""
         try:
             return self._actions.place(steps)
@@ -429,7 +452,7 @@ class EbpfDatapath:
         There are none if the upcall only asks ovs-vswitchd to execute an action.
         """
         key = upcall.key
-        step = self._actions.steps.get(upcall.action)
+        step = self._actions.steps.get(upcall.action) if upcall.action else None
         port = self._kernel.names.get(upcall.port)
         # After `REST_S`, the slot of the upcall's action may belong to another action.
         is_stale = upcall.action and (step is None or time.monotonic_ns() - upcall.sent_ns > REST_S * 1e9)
@@ -440,16 +463,21 @@ class EbpfDatapath:
             self._execute_for_kernel(upcall, step, now)
             return []
 
-        recirc_id = keys.RECIRC_ID.read(key)
-        userdata = 0 if step is None else step.number
-        packets = []
-        for frame in _frames_of(upcall, step):
-            packet = self._parse(frame, key)
-            frame = packet.frame
-            tunnel = keys.read_metadata(key, packet.flow)
-            handle = _Handle(key, upcall.mru)
-            packets.append(DpPacket(frame, packet.flow, port, recirc_id, userdata, tunnel, handle))
-        return packets
+        return [self._packet(upcall, frame, port, step) for frame in _frames_of(upcall, step)]
+
+    def _packet(self, upcall: Upcall, frame: bytes, port: str, step: Step | None) -> DpPacket:
+        """A frame of an upcall, with the fields of its key."""
+        key = upcall.key
+        flow = keys.flow_of(key)
+        if _differs_from_frame(flow):
+            parsed = self._parse(frame, key)
+            frame = parsed.frame
+            flow[slot.ETH_SRC : slot.REG0] = parsed.flow[slot.ETH_SRC : slot.REG0]
+        packet = DpPacket(frame, flow, port, keys.tunnel_of(key))
+        packet.recirc_id = keys.RECIRC_ID.read(key)
+        packet.userdata = 0 if step is None else step.number
+        packet.handle = _Handle(key, upcall.mru)
+        return packet
 
     def _execute_for_kernel(self, upcall: Upcall, step: Step | None, now: float) -> None:
         """Execute an action that the eBPF program cannot execute for this packet."""
@@ -488,6 +516,9 @@ class EbpfDatapath:
     def _sizes(self) -> TableSizes:
         return TableSizes(self._flows.slots, self._actions.slots)
 
+    def is_crowded(self) -> bool:
+        return self._flows.is_crowded() or self._actions.is_crowded()
+
     def wanted_sizes(self) -> TableSizes | None:
         """The sizes to which the tables should grow now; None if each has room, or has reached its maximum."""
         flows = self._flows.slots
@@ -518,19 +549,20 @@ class EbpfDatapath:
         self._flows.sort_masks()
 
 
+def _differs_from_frame(flow: PacketFields) -> bool:
+    """Whether the frame of an upcall may have other headers than these fields of its key.
+
+    The eBPF program cannot write SCTP ports to a frame. Nor does it parse the next VLAN tag after it has removed one.
+    """
+    return flow[slot.NW_PROTO] == SCTP or flow[slot.ETH_TYPE] in (ETH_VLAN, ETH_QINQ)
+
+
 def _frames_of(upcall: Upcall, step: Step | None) -> list[bytes]:
     """The segments of an upcall's frame. If the controller's meter counts packets, it has admitted only the first."""
     if upcall.offload is None:
         return [upcall.frame]
     is_counted = step is not None and isinstance(step.subject, MeterState) and step.subject.flags & MeterFlag.PKTPS
     return whole_frames(upcall.frame, upcall.offload, 1 if is_counted else None)
-
-
-def _masks_for(megaflow_mask: int, eth_type: int) -> Iterator[tuple[int, int]]:
-    """Successively narrower masks, each with the number of entries that it must leave free in the mask list."""
-    yield megaflow_mask, RESERVED_MASKS
-    yield keys.whole_fields(megaflow_mask, eth_type), 1
-    yield keys.EXACT, 0
 
 
 def _next_size(slots: int, limit: int) -> int:
@@ -546,8 +578,10 @@ def _count_received(megaflow: Megaflow, packets: int, octets: int) -> None:
         port.rx_bytes += octets
 
 
-def _count_sent(actions: Iterable[DpAction], packets: int, octets: int) -> None:
-    for action in flattened(actions):
+def _count_sent(actions: Sequence[DpAction], packets: int, octets: int) -> None:
+    for action in actions:
         if type(action) is Output or type(action) is TunnelOutput:
             action.port.tx_packets += packets
             action.port.tx_bytes += octets
+        elif type(action) is Clone:
+            _count_sent(action.actions, packets, octets)

@@ -7,29 +7,28 @@ searches one bucket of an index for the flow's slot (`program/flow_table.py`). T
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
-from functools import lru_cache
 from itertools import compress, count
-from struct import Struct, pack
-from typing import TYPE_CHECKING, Final, TypeAlias, final
+from struct import pack
+from typing import Final, final
 
-from pyovn.core.caches import clearable_cache
+from pyovn.core.binary import BytesWriter, i64, read_u64_le, u64, write_u32_le
 from pyovn.runtime.linux.bpf_loader import Maps, fence
-from pyovn.vswitch.datapath.ebpf.keys import EXACT, IN_PORT, SIZE, stored, words_of
-from pyovn.vswitch.datapath.ebpf.program import flow_table
-from pyovn.vswitch.datapath.ebpf.program.flow_table import DELETED, MAX_LISTED_MASKS, list_of
-from pyovn.vswitch.datapath.ebpf.program.index import ENTRIES, MULTIPLIER, NUMBER, entry_of, scaled
+from pyovn.vswitch.datapath.ebpf.keys import EXACT, IN_PORT, KeyMask
+from pyovn.vswitch.datapath.ebpf.program import flow_table, index
+from pyovn.vswitch.datapath.ebpf.program.flow_table import DELETED, MAX_LISTED_MASKS
 from pyovn.vswitch.datapath.ebpf.program.key import WORDS
 from pyovn.vswitch.datapath.ebpf.slots import FullError, SlotAllocator, UntypedArray
 
-if TYPE_CHECKING:
-    from mypy_extensions import u64
-
-_FLOW: Final = Struct("=II")
-"""The start of a `flow_table.Flow`, which its values follow."""
-_FIRST_WORD: Final = Struct("=q")
+_ENTRIES: Final[i64] = index.ENTRIES
+_MULTIPLIER: Final[u64] = index.MULTIPLIER
+_SHARDS: Final[i64] = flow_table.SHARDS
+_LISTS: Final[i64] = flow_table.MASK_LISTS.length
+_ONES: Final[u64] = 0xFFFF_FFFF_FFFF_FFFF
+_LOW_HALF: Final[u64] = 0xFFFF_FFFF
+_VALUES_AT: Final = 8
+"""The offset of the values in a `flow_table.FlowSlot`."""
 _FEW_PACKETS = 100
 _COUNTERS: Final = 3
 """The words in each copy of a flow's counters: packets, bytes and the time."""
@@ -41,54 +40,29 @@ class MasksFullError(Exception):
     """A mask cannot be added, because its mask list or the table of masks is full."""
 
 
-MaskedKey: TypeAlias = tuple[int, bytes]
-"""A mask, and the words of a key that it covers, under that mask."""
+# The next functions compute the same as those of `program/index.py`, but with unsigned machine words.
 
 
-@final
-class _Mask:
-    """The nonzero words of a mask."""
-
-    def __init__(self, mask: int) -> None:
-        self.parts = [(word, bits) for word, bits in enumerate(words_of(mask)) if bits]
-        """Each word's index and bits."""
-        codes = ["8s" if bits else "8x" for bits in words_of(mask)]
-        self.select = Struct("".join(codes)).unpack
-        """Extracts these words from a stored key."""
-        self.bits = int.from_bytes(b"".join(self.select(stored(mask))))
-        """These words of the mask, joined to one number."""
-
-
-@lru_cache(maxsize=4096)
-def _mask_of(mask: int) -> _Mask:
-    return _Mask(mask)
-
-
-def masked(key: bytes, mask: int) -> MaskedKey:
-    """Apply a mask to a stored key."""
-    words = _mask_of(mask)
-    selected = b"".join(words.select(key))
-    values = int.from_bytes(selected) & words.bits
-    return mask, values.to_bytes(len(selected))
-
-
-@clearable_cache(4096)
-def _list_of(first_word: bytes) -> int:
-    return list_of(_FIRST_WORD.unpack(first_word)[0])
-
-
-def _digest(seed: int, values: bytes) -> int:
-    """The result of `index.mix` for each word in turn. In this form, compiled code needs no Python objects for it."""
-    digest: u64 = seed
-    multiplier: u64 = MULTIPLIER
-    for value in memoryview(values).cast("Q").tolist():
-        word: u64 = value
-        digest = (digest ^ word) * multiplier & 0xFFFF_FFFF_FFFF_FFFF
+def digest_of(seed: u64, values: bytes) -> u64:
+    """The result of `index.mix` for each word in turn."""
+    digest = seed
+    for at in range(0, i64(len(values)), 8):
+        digest = (digest ^ read_u64_le(values, at)) * _MULTIPLIER & _ONES
         digest ^= digest >> 32
-    # The eBPF program's numbers are signed.
-    if digest >> 63:
-        return int(digest) - (1 << 64)
-    return int(digest)
+    return digest
+
+
+def scaled(digest: u64, length: i64) -> i64:
+    return i64((digest & _LOW_HALF) * u64(length) >> 32)
+
+
+def entry_of(digest: u64, number: i64) -> u64:
+    return (digest >> 32 | 1) << 32 | u64(number)
+
+
+def list_of(values: bytes) -> int:
+    """The number of the mask list for a key or a flow that begins with these bytes."""
+    return scaled(digest_of(0, values[:8]), _LISTS)
 
 
 @final
@@ -97,48 +71,69 @@ class _FlowMaps:
 
     def __init__(self, maps: Maps) -> None:
         self.array: UntypedArray = maps.array(flow_table.FLOWS)
-        self.index = maps.array(flow_table.FLOW_INDEX).words
+        self._length: int = self.array.length
+        self._stride: int = self.array.stride
+        self._slots = self.array.memory
+        self.index = memoryview(maps.array(flow_table.FLOW_INDEX).memory).cast("Q")
+        self._buckets = len(self.index) // index.ENTRIES
         statistics = maps.array(flow_table.STATISTICS)
         self._statistics = statistics.words
         self._memory = statistics.memory
         self._seen: dict[int, bytes] = {}
         """The counters of each block of flows at the last call of `has_counted`."""
 
-    def free_entry(self, digest: int) -> int:
+    def free_entry(self, digest: u64) -> int:
         """The position of an unused entry in a digest's bucket of the index."""
-        entry_at = start = scaled(digest, len(self.index) // ENTRIES) * ENTRIES
-        while self.index[entry_at] not in (0, DELETED):
-            entry_at += 1
-            if entry_at == start + ENTRIES:
-                raise FullError
-        return entry_at
+        start = scaled(digest, self._buckets) * _ENTRIES
+        for entry_at in range(start, start + _ENTRIES):
+            if self._is_free(entry_at):
+                return entry_at
+        raise FullError
+
+    def _is_free(self, entry_at: int) -> bool:
+        entry = self.index[entry_at]
+        return entry == 0 or entry == DELETED
+
+    def write(self, flow: KernelFlow, entry_at: int, digest: u64, content: bytes) -> None:
+        """Write a flow to its slot, and make it reachable. The slot's counters continue from those of earlier flows."""
+        packets, octets, _ = self.counters(flow.number)
+        flow.packets += packets
+        flow.octets += octets
+        start = flow.number * self._stride
+        self._slots[start : start + len(content)] = content
+        fence()
+        self.index[entry_at] = entry_of(digest, flow.number)
+        flow.entries.append((self, entry_at))
 
     def clear_entry(self, entry_at: int) -> None:
         """Mark an entry as deleted. Deleted entries at the end of the bucket become empty, which ends a lookup."""
         self.index[entry_at] = DELETED
-        start = entry_at - entry_at % ENTRIES
-        for at in reversed(range(start, start + ENTRIES)):
-            if self.index[at] not in (0, DELETED):
+        start = entry_at - entry_at % index.ENTRIES
+        for at in reversed(range(start, start + index.ENTRIES)):
+            if not self._is_free(at):
                 break
             self.index[at] = 0
 
     def counters(self, number: int) -> tuple[int, int, int]:
         """The packets and bytes of all flows that have had a slot, and the time of the last packet in nanoseconds."""
         words = self._statistics
-        first = _COUNTERS * number
+        packets = 0
+        octets = 0
+        used_ns = 0
         # The map has several copies (shards) of all counters, one after the other.
-        step = _COUNTERS * self.array.length
-        packets = sum(words[first::step])
-        if not packets:
-            return 0, 0, 0
-        octets = sum(words[first + 1 :: step])
-        used_ns = max(words[first + 2 :: step])
+        for shard in range(_SHARDS):
+            first = _COUNTERS * (int(shard) * self._length + number)
+            shard_packets = words[first]
+            if shard_packets:
+                packets += shard_packets
+                octets += words[first + 1]
+                used_ns = max(used_ns, words[first + 2])
         return packets, octets, used_ns
 
     def has_counted(self, block: int) -> bool:
         """Whether the counters of a block of slots have changed since the last call."""
         size = 8 * _COUNTERS * _BLOCK
-        shard = 8 * _COUNTERS * self.array.length
+        shard = 8 * _COUNTERS * self._length
         offsets = range(block * size, flow_table.SHARDS * shard, shard)
         counters = b"".join([self._memory[at : at + size] for at in offsets])
         if self._seen.get(block) == counters:
@@ -148,13 +143,84 @@ class _FlowMaps:
 
 
 @final
+class _MaskLists:
+    """The map of `flow_table.MaskList`s, as numbers of 16 bits: a list's length, and then its masks.
+
+    A lookup that runs during a change may skip a mask. That is harmless: the packet misses and goes to ovs-vswitchd.
+    """
+
+    def __init__(self, maps: Maps) -> None:
+        array = maps.array(flow_table.MASK_LISTS)
+        self._numbers = memoryview(array.memory).cast("H")
+        self._step: int = array.stride // 2
+
+    def count(self, list_number: int) -> int:
+        return self._numbers[list_number * self._step]
+
+    def first(self, list_number: int) -> int:
+        return self._numbers[list_number * self._step + 1]
+
+    def append(self, list_number: int, mask: int) -> None:
+        start = list_number * self._step
+        length = self._numbers[start]
+        self._numbers[start + 1 + length] = mask
+        self._numbers[start] = length + 1
+
+    def remove(self, list_number: int, mask: int) -> None:
+        """Move the last mask into the place of this one."""
+        start = list_number * self._step
+        length = self._numbers[start]
+        self._numbers[self._place_of(list_number, mask)] = self._numbers[start + length]
+        self._numbers[start] = length - 1
+
+    def swap_with_first(self, list_number: int, mask: int) -> None:
+        place = self._place_of(list_number, mask)
+        first_mask = self.first(list_number)
+        self._numbers[list_number * self._step + 1] = mask
+        self._numbers[place] = first_mask
+
+    def replace(self, list_number: int, masks: list[int]) -> None:
+        start = list_number * self._step
+        for position, mask in enumerate(masks):
+            self._numbers[start + 1 + position] = mask
+        self._numbers[start] = len(masks)
+
+    def _place_of(self, list_number: int, mask: int) -> int:
+        first = list_number * self._step + 1
+        masks = self._numbers[first : first + self.count(list_number)].tolist()
+        return first + masks.index(mask)
+
+
+@final
+class _Mask:
+    """A mask in the kernel's table of masks."""
+
+    def __init__(self, number: int, stored: bytes) -> None:
+        self.number = number
+        self.stored = stored
+        """The value of `KeyMask.stored`; empty for a mask of a previous process."""
+        self.listings: dict[int, _Listing] = {}
+        """Its places in the mask lists, by the list's number."""
+
+
+@final
+class _Listing:
+    """A mask in one of the mask lists."""
+
+    def __init__(self, mask: _Mask, list_number: int) -> None:
+        self.mask = mask
+        self.list_number = list_number
+        self.flows = 0
+        """The number of flows that need it."""
+
+
+@final
 class KernelFlow:
     """The record in ovs-vswitchd of a flow that is installed in the kernel."""
 
-    def __init__(self, number: int, listed: tuple[int, int]) -> None:
+    def __init__(self, number: int, listing: _Listing) -> None:
         self.number = number
-        self.listed = listed
-        """The numbers of its mask list and of its mask."""
+        self.listing = listing
         self.entries: list[tuple[_FlowMaps, int]] = []
         """The maps that have the flow, each with its position in their index. There are two while the table grows."""
         self.packets = self.octets = 0
@@ -169,76 +235,74 @@ class KernelFlow:
         return maps.array
 
 
+@final
 class FlowTable:
     """The kernel's flows, with their hash index, masks and mask lists."""
 
     def __init__(self, maps: Maps, secret: int) -> None:
-        self._secret = secret
+        self._secret: u64 = secret
         self._masks: UntypedArray = maps.array(flow_table.MASKS)
-        self._lists: UntypedArray = maps.array(flow_table.MASK_LISTS)
+        self._lists = _MaskLists(maps)
         self._maps = [_FlowMaps(maps)]
         """The maps that get new flows. While the table grows, the second is the larger one."""
         self._blocks: dict[int, dict[int, KernelFlow]] = {}
         """All flows, by their block and their number."""
         self._numbers = SlotAllocator(self._maps[0].array.length)
         self._mask_numbers = SlotAllocator(flow_table.MAX_MASKS)
-        self._by_bits: dict[int, int] = {}
-        """The number of each mask."""
-        self._listed: Counter[tuple[int, int]] = Counter()
-        """The number of flows, keyed by mask list and mask."""
-        self._mask_users: Counter[int] = Counter()
-        """The number of flows of each mask."""
-        self._hits: Counter[tuple[int, int]] = Counter()
-        """The number of hits since the last `sort_masks`, keyed by mask list and mask."""
+        self._by_bits: dict[bytes, _Mask] = {}
+        """This process's masks, by `KeyMask.stored`."""
+        self._hits: dict[_Listing, int] = {}
+        """The number of hits since the last `sort_masks`."""
         self.inherited_ports: set[int] = set()
         """The input ports of a previous process's flows."""
         # Mask 0, which is never allocated, is the exact mask, so that this last resort is always available.
-        self._write_mask(0, EXACT)
-        self._mask_users[0] = 1
+        self._exact = self._write_mask(0, EXACT)
 
-    def put(self, key: MaskedKey, first_action: int, reserve: int) -> KernelFlow:
-        """Add a flow, whose mask must cover the key's first word. Raises `FullError` if the flow table is full.
+    def put(self, key_mask: KeyMask, values: bytes, first_action: int, reserve: int) -> KernelFlow:
+        """Add a flow whose `values` come from `key_mask.apply`. The mask must cover the key's first word.
 
-        Raises `MasksFullError` if its mask does not fit, or would leave fewer than `reserve` free entries in the mask
-        list.
+        Raises `FullError` if the flow table is full. Raises `MasksFullError` if the mask does not fit, or would leave
+        fewer than `reserve` free entries in the mask list.
         """
-        mask, values = key
-        mask_number = self._by_bits.get(mask)
-        list_number = _list_of(values[:8])
-        is_listed = mask_number is not None and (list_number, mask_number) in self._listed
-        if not is_listed and self._lists[list_number].count + reserve >= MAX_LISTED_MASKS:
+        list_number = list_of(values)
+        mask = self._by_bits.get(key_mask.stored)
+        listing = None if mask is None else mask.listings.get(list_number)
+        if listing is not None:
+            return self._put(listing, values, first_action)
+
+        if self._lists.count(list_number) + reserve >= MAX_LISTED_MASKS:
             raise MasksFullError
-
-        if mask_number is None:
-            try:
-                mask_number = self._mask_numbers.take()
-            except FullError:
-                raise MasksFullError from None
-            self._write_mask(mask_number, mask)
-
+        if mask is None:
+            mask = self._new_mask(key_mask)
+        listing = _Listing(mask, list_number)
         try:
-            return self._put(values, (list_number, mask_number), first_action)
+            flow = self._put(listing, values, first_action)
         except FullError:
-            self._free_if_unused(mask_number)
+            self._free_if_unused(mask)
             raise
+        mask.listings[list_number] = listing
+        self._lists.append(list_number, mask.number)
+        return flow
 
-    def _put(self, values: bytes, listed: tuple[int, int], first_action: int) -> KernelFlow:
-        """Write a flow to the maps, and append its mask to its mask list if the list lacks it."""
-        list_number, mask_number = listed
-        digest = _digest(self._secret ^ mask_number, values)
-        entry_at = self._maps[0].free_entry(digest)
-        flow = KernelFlow(self._numbers.take(), listed)
-        content = _FLOW.pack(mask_number, first_action) + values
-        _write_flow(flow, self._maps[0], entry_at, digest, content)
+    def _put(self, listing: _Listing, values: bytes, first_action: int) -> KernelFlow:
+        """Write a flow to the maps."""
+        maps = self._maps[0]
+        digest = self._digest(listing.mask, values)
+        entry_at = maps.free_entry(digest)
+        flow = KernelFlow(self._numbers.take(), listing)
+
+        content = BytesWriter()
+        write_u32_le(content, listing.mask.number)
+        write_u32_le(content, first_action)
+        content.write(values)
+        maps.write(flow, entry_at, digest, content.getvalue())
         if len(self._maps) > 1:
             self._copy(flow, self._maps[1])
-
-        if listed not in self._listed:
-            mask_list = self._lists[list_number]
-            mask_list.masks[mask_list.count] = mask_number
-            mask_list.count += 1
         self._register(flow)
         return flow
+
+    def _digest(self, mask: _Mask, values: bytes) -> u64:
+        return digest_of(self._secret ^ u64(mask.number), values)
 
     def read(self, flow: KernelFlow) -> tuple[int, int]:
         """The masked key and the first action of a flow."""
@@ -260,17 +324,22 @@ class FlowTable:
 
     def _register(self, flow: KernelFlow) -> None:
         self._blocks.setdefault(flow.number // _BLOCK, {})[flow.number] = flow
-        self._listed[flow.listed] += 1
-        _, mask_number = flow.listed
-        self._mask_users[mask_number] += 1
+        flow.listing.flows += 1
 
-    def _write_mask(self, number: int, mask: int) -> None:
-        parts = _mask_of(mask).parts
-        words = [len(parts)]
-        for index, bits in parts:
-            words += [index, bits]
+    def _new_mask(self, key_mask: KeyMask) -> _Mask:
+        try:
+            number = self._mask_numbers.take()
+        except FullError:
+            raise MasksFullError from None
+        return self._write_mask(number, key_mask)
+
+    def _write_mask(self, number: int, key_mask: KeyMask) -> _Mask:
+        words = [len(key_mask.parts)]
+        for word, bits in key_mask.parts:
+            words += [word, bits]
         self._masks[number] = pack(f"={len(words)}q", *words)
-        self._by_bits[mask] = number
+        mask = self._by_bits[key_mask.stored] = _Mask(number, key_mask.stored)
+        return mask
 
     def delete(self, flow: KernelFlow) -> None:
         """Remove a flow from the index, so that no packet matches it."""
@@ -282,23 +351,20 @@ class FlowTable:
             del self._blocks[flow.number // _BLOCK]
         self._numbers.free(flow.number)
 
-        list_number, mask_number = flow.listed
-        self._listed[flow.listed] -= 1
-        self._mask_users[mask_number] -= 1
-        if not self._listed[flow.listed]:
-            del self._listed[flow.listed]
-            # A concurrent lookup may skip the moved mask. That is harmless: the packet misses and goes to ovs-vswitchd.
-            mask_list = self._lists[list_number]
-            position = mask_list.masks[: mask_list.count].index(mask_number)
-            mask_list.masks[position] = mask_list.masks[mask_list.count - 1]
-            mask_list.count -= 1
-        self._free_if_unused(mask_number)
+        flow.listing.flows -= 1
+        if not flow.listing.flows:
+            self._unlist(flow.listing)
 
-    def _free_if_unused(self, mask_number: int) -> None:
-        if not self._mask_users[mask_number]:
-            del self._mask_users[mask_number]
-            self._by_bits = {bits: number for bits, number in self._by_bits.items() if number != mask_number}
-            self._mask_numbers.free(mask_number)
+    def _unlist(self, listing: _Listing) -> None:
+        mask = listing.mask
+        del mask.listings[listing.list_number]
+        self._lists.remove(listing.list_number, mask.number)
+        self._free_if_unused(mask)
+
+    def _free_if_unused(self, mask: _Mask) -> None:
+        if not mask.listings and mask is not self._exact:
+            self._by_bits.pop(mask.stored, None)
+            self._mask_numbers.free(mask.number)
 
     def take_usage(self, flow: KernelFlow) -> tuple[int, int, float]:
         """The packets and bytes since the last call, and the time of the last packet."""
@@ -317,8 +383,7 @@ class FlowTable:
         new_octets = octets - flow.octets
         flow.packets = packets
         flow.octets = octets
-        if flow.listed in self._listed:
-            self._hits[flow.listed] += new_packets
+        self._hits[flow.listing] = self._hits.get(flow.listing, 0) + new_packets
         return new_packets, new_octets, used_ns / 1e9
 
     def perhaps_used(self) -> Iterator[list[KernelFlow]]:
@@ -354,13 +419,13 @@ class FlowTable:
 
     def _copy(self, flow: KernelFlow, larger: _FlowMaps) -> None:
         array = flow.array
-        _, mask_number = flow.listed
+        mask = flow.listing.mask
         start = flow.number * array.stride
-        content = array.memory[start : start + _FLOW.size + 8 * self._masks[mask_number].count]
-        digest = _digest(self._secret ^ mask_number, content[_FLOW.size :])
+        content = array.memory[start : start + _VALUES_AT + 8 * self._masks[mask.number].count]
+        digest = self._digest(mask, content[_VALUES_AT:])
         # A flow without room in the new index is left out, and its packets take the slow path.
         with suppress(FullError):
-            _write_flow(flow, larger, larger.free_entry(digest), digest, content)
+            larger.write(flow, larger.free_entry(digest), digest, content)
 
     def drop_old_maps(self) -> Iterator[None]:
         """Take the flows out of the old maps, in steps, and keep their counters.
@@ -385,17 +450,12 @@ class FlowTable:
 
         A concurrent lookup may miss, which only sends its packet to the daemon.
         """
-        hits, self._hits = self._hits, Counter()
+        hits = {(each.list_number, each.mask.number): packets for each, packets in self._hits.items() if each.flows}
+        self._hits = {}
         for (list_number, mask_number), packets in hits.items():
-            if (list_number, mask_number) not in self._listed:
-                continue
-            mask_list = self._lists[list_number]
-            masks = mask_list.masks
-            first_mask = masks[0]
-            if packets > _FEW_PACKETS + 2 * hits[list_number, first_mask]:
-                position = masks[: mask_list.count].index(mask_number)
-                masks[0] = mask_number
-                masks[position] = first_mask
+            first_mask = self._lists.first(list_number)
+            if packets > _FEW_PACKETS + 2 * hits.get((list_number, first_mask), 0):
+                self._lists.swap_with_first(list_number, mask_number)
 
     def inherit(self) -> Iterator[KernelFlow]:
         """Yield the flows of a previous process.
@@ -403,40 +463,31 @@ class FlowTable:
         The mask lists are rebuilt from them, because that process may have died during a change.
         """
         lists: dict[int, list[int]] = {}
-        first_words = set()
+        masks = {0: self._exact}
         maps = self._maps[0]
         nonzero_positions = compress(count(), maps.index)
         for entry_at in nonzero_positions:
             entry = maps.index[entry_at]
             if entry == DELETED:
                 continue
-            slot = maps.array[entry & NUMBER]
-            list_number = list_of(slot.values[0])
-            flow = KernelFlow(entry & NUMBER, (list_number, slot.mask))
-            flow.entries.append((maps, entry_at))
+            number = entry & index.NUMBER
+            slot = maps.array[number]
+            first_word = pack("=q", slot.values[0])
+            list_number = list_of(first_word)
+            if slot.mask not in masks:
+                masks[slot.mask] = _Mask(slot.mask, b"")
+            mask = masks[slot.mask]
+            if list_number not in mask.listings:
+                mask.listings[list_number] = _Listing(mask, list_number)
+                lists.setdefault(list_number, []).append(mask.number)
 
-            if flow.listed not in self._listed:
-                lists.setdefault(list_number, []).append(slot.mask)
-            first_words.add(slot.values[0])
+            flow = KernelFlow(number, mask.listings[list_number])
+            flow.entries.append((maps, entry_at))
             self._register(flow)
-            self._numbers.inherited.add(flow.number)
-            self._mask_numbers.inherited.add(slot.mask)
+            self._numbers.inherited.add(number)
+            self._mask_numbers.inherited.add(mask.number)
+            self.inherited_ports.add(IN_PORT.read(first_word))
             yield flow
 
-        keys = [_FIRST_WORD.pack(word).ljust(SIZE, b"\0") for word in first_words]
-        self.inherited_ports = {IN_PORT.of(int.from_bytes(key)) for key in keys}
-
-        for number in range(self._lists.length):
-            masks = lists.get(number, [])
-            self._lists[number] = pack(f"={1 + len(masks)}H", len(masks), *masks)
-
-
-def _write_flow(flow: KernelFlow, maps: _FlowMaps, entry_at: int, digest: int, content: bytes) -> None:
-    """Write a flow to its slot, and make it reachable. The slot's counters continue from those of earlier flows."""
-    packets, octets, _ = maps.counters(flow.number)
-    flow.packets += packets
-    flow.octets += octets
-    maps.array[flow.number] = content
-    fence()
-    maps.index[entry_at] = entry_of(digest, flow.number)
-    flow.entries.append((maps, entry_at))
+        for list_number in range(flow_table.MASK_LISTS.length):
+            self._lists.replace(list_number, lists.get(list_number, []))

@@ -1,7 +1,7 @@
 """Maps the packet fields of `pyovn.packet.slot` to the fields of the eBPF program's flow key.
 
-A packet's key is kept as the bytes that the program has stored. Masks, and keys that are put together here, are
-big-endian numbers.
+A packet's key is kept as the bytes that the program has stored, and a miss reads and masks them word by word. New masks
+and keys are put together as big-endian numbers.
 """
 
 from __future__ import annotations
@@ -11,18 +11,18 @@ from functools import lru_cache
 from struct import Struct
 from typing import Any, Final, final
 
+from pyovn.core.binary import BytesWriter, i64, read_u64_le, write_u64_le
 from pyovn.core.caches import clearable_cache
 from pyovn.ebpf.language import sizeof
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6, PacketFields
 from pyovn.vswitch.datapath.ebpf.program.key import WORDS, Key
-from pyovn.vswitch.datapath.interface import TunnelKey
+from pyovn.vswitch.datapath.key_fields import KeyField, big_endian, read_fields
+from pyovn.vswitch.datapath.packet import TunnelKey
 from pyovn.vswitch.model.bits import Terms
 from pyovn.vswitch.tunnel.encap import decode_geneve, encode_geneve
 
 SIZE: Final[int] = sizeof(Key)
-EXACT = (1 << 8 * SIZE) - 1
-"""The mask that matches every bit of the key."""
 _WORDS = Struct(f"={WORDS}q")
 
 
@@ -35,8 +35,8 @@ class Field:
         self.ones = ones
         self.bits = ones << shift
         """The mask of the whole field."""
-        self.end = SIZE - shift // 8
-        self.start = self.end - ones.bit_length() // 8
+        self.end: i64 = SIZE - shift // 8
+        self.start: i64 = self.end - ones.bit_length() // 8
 
     def of(self, key: int) -> int:
         """The field's value in a key."""
@@ -44,16 +44,30 @@ class Field:
 
     def read(self, key: bytes) -> int:
         """The field's value in a stored key."""
-        if self.end - self.start > 6:
-            return int.from_bytes(key[self.start : self.end])
-        value = 0
-        for at in range(self.start, self.end):
-            value = value << 8 | key[at]
-        return value
+        return big_endian(key, self.start, self.end - self.start)
 
     def replaced(self, key: bytes, value: int) -> bytes:
         """A stored key with another value in this field."""
         return key[: self.start] + value.to_bytes(self.end - self.start) + key[self.end :]
+
+
+@final
+class KeyMask:
+    """A mask of the key."""
+
+    def __init__(self, bits: int) -> None:
+        self.bits = bits
+        self.stored = stored(bits)
+        self.parts = [(word, mask) for word, mask in enumerate(words_of(bits)) if mask]
+        """The index and the bits of each word that is not zero."""
+        self._offsets = [8 * word for word, _ in self.parts]
+
+    def apply(self, key: bytes) -> bytes:
+        """The words of a stored key that the mask covers, under the mask."""
+        values = BytesWriter()
+        for offset in self._offsets:
+            write_u64_le(values, read_u64_le(key, offset) & read_u64_le(self.stored, offset))
+        return values.getvalue()
 
 
 def field(path: str) -> Field:
@@ -90,20 +104,22 @@ _IPV4_FIELDS, _IPV6_FIELDS = (
 )
 _METADATA = slot.PKT_MARK, slot.DP_HASH, *range(slot.CT_STATE, slot.CT_TP_DST + 1)
 
-IN_PORT, RECIRC_ID, GENERATION, ETH_TYPE = map(field, ("in_port", "recirc_id", "generation", "headers.eth_type"))
+IN_PORT: Final = field("in_port")
+RECIRC_ID: Final = field("recirc_id")
+GENERATION: Final = field("generation")
+ETH_TYPE: Final = field("headers.eth_type")
 _CT_FAMILY = field("ct.original.family")
-_TUNNEL = _SRC, _DST, _OPTIONS, _VNI, _FAMILY, _OPTION_BYTES, _IS_OAM = [
-    field(f"tunnel.{name}") for name in ("src", "dst", "options", "vni", "family", "option_bytes", "is_oam")
+_FAMILY: Final = field("tunnel.family")
+_SRC, _DST, _OPTIONS, _VNI, _OPTION_BYTES, _IS_OAM = [
+    field(f"tunnel.{name}") for name in ("src", "dst", "options", "vni", "option_bytes", "is_oam")
 ]
+_TUNNEL = (_SRC, _DST, _OPTIONS, _VNI, _FAMILY, _OPTION_BYTES, _IS_OAM)
 _ALWAYS, _WHOLE_TUNNEL = (
     sum(each.bits for each in some) for some in ((IN_PORT, RECIRC_ID, GENERATION, ETH_TYPE), _TUNNEL)
 )
 _TOS = _IPV4_FIELDS[slot.TUN_TOS]
 _TTL = _IPV4_FIELDS[slot.TUN_TTL]
-_OUTER = field("tunnel")
-_IPV4_METADATA, _IPV6_METADATA = (
-    [(at, fields[at]) for at in _METADATA if at in fields] for fields in (_IPV4_FIELDS, _IPV6_FIELDS)
-)
+_OUTER: Final = field("tunnel")
 MAX_OPTION_BYTES = _OPTIONS.ones.bit_length() // 8
 
 
@@ -113,6 +129,14 @@ def fields_for(eth_type: int) -> dict[int, Field]:
     IPv4 and IPv6 addresses occupy the same key fields.
     """
     return _IPV6_FIELDS if eth_type == ETH_IPV6 else _IPV4_FIELDS
+
+
+def _to_read(fields: dict[int, Field]) -> list[KeyField]:
+    return [KeyField(at, place.start, place.end - place.start) for at, place in fields.items()]
+
+
+_READ_FOR_IPV4: Final = _to_read(_IPV4_FIELDS)
+_READ_FOR_IPV6: Final = _to_read(_IPV6_FIELDS)
 
 
 def stored(key: int) -> bytes:
@@ -125,8 +149,12 @@ def words_of(key: int) -> tuple[int, ...]:
     return _WORDS.unpack(stored(key))
 
 
+EXACT: Final = KeyMask((1 << 8 * SIZE) - 1)
+"""The mask that matches every bit of the key."""
+
+
 @lru_cache(maxsize=4096)
-def mask_of(terms: Terms, eth_type: int, is_first_pass: bool, is_tunnelled: bool) -> int:
+def mask_of(terms: Terms, eth_type: int, is_first_pass: bool, is_tunnelled: bool) -> KeyMask:
     """Convert a megaflow's mask, given as (index in `PacketFields`, bits), to a mask of the flow key.
 
     A field that the flow key lacks needs no match, because it is constant for one port and recirculation id. The tunnel
@@ -140,21 +168,23 @@ def mask_of(terms: Terms, eth_type: int, is_first_pass: bool, is_tunnelled: bool
             mask |= (bits & fields[at].ones) << fields[at].shift
         else:
             has_tunnel |= slot.TUN_ID <= at <= slot.TUN_GBP_FLAGS or at >= slot.TUN_METADATA0
-    return mask | _WHOLE_TUNNEL if has_tunnel and is_tunnelled else mask
+    return KeyMask(mask | _WHOLE_TUNNEL if has_tunnel and is_tunnelled else mask)
 
 
-def whole_fields(mask: int, eth_type: int) -> int:
-    """Widen `mask` to cover every field that it matches partially."""
-    return mask | sum(each.bits for each in fields_for(eth_type).values() if each.of(mask))
+@lru_cache(maxsize=1024)
+def whole_fields(mask: KeyMask, eth_type: int) -> KeyMask:
+    """Extend `mask` to cover every field that it matches partially."""
+    touched = [each.bits for each in fields_for(eth_type).values() if each.of(mask.bits)]
+    return KeyMask(mask.bits | sum(touched))
 
 
-def read_metadata(key: bytes, flow: PacketFields) -> TunnelKey | None:
-    """Copy the key's metadata into a packet's fields.
+def flow_of(key: bytes) -> PacketFields:
+    """The headers and the metadata in a stored key, without the fields that identify its tunnel."""
+    return read_fields(key, _READ_FOR_IPV6 if ETH_TYPE.read(key) == ETH_IPV6 else _READ_FOR_IPV4)
 
-    Returns the tunnel metadata, or None if the packet did not arrive by a tunnel.
-    """
-    for at, place in _IPV6_METADATA if flow[slot.ETH_TYPE] == ETH_IPV6 else _IPV4_METADATA:
-        flow[at] = place.read(key)
+
+def tunnel_of(key: bytes) -> TunnelKey | None:
+    """The tunnel metadata in a stored key, or None if the packet did not arrive by a tunnel."""
     return _tunnel_in(key[_OUTER.start : _OUTER.end]) if _FAMILY.read(key) else None
 
 
@@ -168,7 +198,7 @@ def _tunnel_in(outer: bytes) -> TunnelKey:
 
 
 def metadata_of(flow: PacketFields) -> int:
-    """The key bits for a flow's metadata: the inverse of `read_metadata`, without the tunnel."""
+    """The key bits for a flow's metadata: its mark, hash and conntrack fields."""
     fields = fields_for(flow[slot.ETH_TYPE])
     key = sum(flow[at] << fields[at].shift for at in _METADATA if flow[at] and at in fields)
     if flow[slot.CT_NW_PROTO]:

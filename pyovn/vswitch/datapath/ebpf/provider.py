@@ -7,11 +7,9 @@ import os
 import time
 from collections import deque
 from collections.abc import Iterator
-from functools import partial
 
 from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
-from pyovn.core.failure import log_skipped
 from pyovn.runtime.io.worker import Chore, in_worker
 from pyovn.runtime.linux import netdev
 from pyovn.runtime.linux.netdev import LinkState, NetdevError
@@ -24,12 +22,11 @@ from pyovn.vswitch.datapath.ebpf.link_inlet import link_inlet
 from pyovn.vswitch.datapath.ebpf.ports import Ports
 from pyovn.vswitch.datapath.ebpf.program.counters import COUNTERS, Reason
 from pyovn.vswitch.datapath.ebpf.program.upcall import SENDERS
+from pyovn.vswitch.datapath.ebpf.serving import UpcallServer
 from pyovn.vswitch.datapath.ebpf.tunnels import Tunnels
-from pyovn.vswitch.datapath.ebpf.upcalls import Upcall
 from pyovn.vswitch.datapath.interface import Connections
 from pyovn.vswitch.effects import Effect
 from pyovn.vswitch.host.provider import ProviderContext, tunnel_name
-from pyovn.vswitch.host.rx import URGENT
 from pyovn.vswitch.host.takeover import Takeover
 from pyovn.vswitch.model.ofproto import count_lost
 
@@ -106,6 +103,7 @@ class EbpfProvider:
         inherited_flows = self.datapath.inherited_flows if self.datapath.inherited else None
         self._takeover = Takeover(context, inherited_flows, self._delete_inherited)
 
+        self._server = UpcallServer(context, self.datapath, kernel.upcalls, self._grow_if_crowded)
         self._intake.watch(kernel.upcall_tap.fileno(), self._read_upcalls)
         self._links = context.links
         self._inlet = link_inlet(kernel, context.links)
@@ -175,9 +173,7 @@ class EbpfProvider:
     def _read_upcalls(self) -> None:
         """Move the waiting upcalls from the TAP device to the scheduler's queues."""
         try:
-            for upcall in self._kernel.upcalls.read():
-                queue = URGENT if upcall.is_urgent else upcall.port
-                self._intake.put(queue, upcall.destination, upcall, self._serve_upcall)
+            self._server.read()
         except NetdevError:
             log.warning("%s was deleted; recreating it", UPCALL_TAP_NAME)
             self._intake.forget(self._kernel.upcall_tap.fileno())
@@ -189,24 +185,6 @@ class EbpfProvider:
         self._links.remove_inlet(self._inlet)
         self._links.add_inlet(self._inlet)
         self._intake.watch(self._kernel.upcall_tap.fileno(), self._read_upcalls)
-
-    def _serve_upcall(self, upcall: Upcall, now: float) -> None:
-        """Pass an upcall's packets to the switch, and return its cost to its budget in the kernel."""
-        lost_before = self._switch.ofproto.lost
-        upcalls = self._kernel.upcalls
-        upcalls.refund(upcall, upcall.cost)
-        try:
-            for packet in self.datapath.take(upcall, now):
-                self._switch.receive(packet.port or None, packet, now)
-        except Exception as error:
-            log_skipped("a packet from the kernel", error)
-        upcalls.note_served(upcall)
-        self._grow_if_crowded()
-
-        # The switch had no room for the packet. Withhold a unit of the budget for a while, to slow the sender down.
-        if self._switch.ofproto.lost != lost_before:
-            upcalls.refund(upcall, -1)
-            self._intake.hold(partial(upcalls.refund, upcall, 1))
 
     async def open_device(self, name: str, kind: str) -> str:
         return await self._ports.open_device(name, kind)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, final
 
 from pyovn.runtime.linux.bpf_loader import SharedArray
 
@@ -27,6 +27,7 @@ class FullError(Exception):
     """A table of the kernel is full."""
 
 
+@final
 class SlotAllocator:
     """Allocates the indexes of an array map, starting at 1."""
 
@@ -47,7 +48,7 @@ class SlotAllocator:
                 self._resting.popleft()
                 return number
 
-        while self._next_unused in self.inherited:
+        while self.inherited and self._next_unused in self.inherited:
             self._next_unused += 1
         if self._next_unused >= self.length:
             raise FullError

@@ -26,8 +26,9 @@ from pyovn.vswitch.datapath.ebpf.kernel import Kernel
 from pyovn.vswitch.datapath.ebpf.program.encap import Peer
 from pyovn.vswitch.datapath.ebpf.program.settings import TUNNEL_DEVICE, Role
 from pyovn.vswitch.datapath.ebpf.underlay import Underlay
-from pyovn.vswitch.datapath.interface import DatapathError, TunnelKey
+from pyovn.vswitch.datapath.interface import DatapathError
 from pyovn.vswitch.datapath.module.vports import delete_device, make_tunnel_device
+from pyovn.vswitch.datapath.packet import TunnelKey
 from pyovn.vswitch.datapath.python.unsent import error_for
 from pyovn.vswitch.effects import Datagram
 from pyovn.vswitch.host.provider import ProviderContext

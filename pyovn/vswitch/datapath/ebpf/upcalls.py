@@ -8,12 +8,21 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from struct import Struct
 from typing import Any, Final, final
 
+from pyovn.core.binary import (
+    BytesWriter,
+    i64,
+    read_u16_be,
+    read_u32_le,
+    read_u64_le,
+    write_u16_be,
+    write_u32_le,
+    write_u64_le,
+)
 from pyovn.ebpf.language import offsetof
 from pyovn.packet import offload as offloads
-from pyovn.packet.offload import HEADER_SIZE, Offload
+from pyovn.packet.offload import Offload
 from pyovn.runtime.linux.bpf_loader import Maps, SharedArray
 from pyovn.vswitch.datapath.ebpf import keys
 from pyovn.vswitch.datapath.ebpf.fragments import KernelFragments
@@ -22,11 +31,16 @@ from pyovn.vswitch.datapath.ebpf.program.counters import Reason
 from pyovn.vswitch.datapath.ebpf.program.settings import PORTS, Port
 from pyovn.vswitch.host.devices import Tap
 
-_TAG: Final = Struct(">HH")
+_NO_OFFLOADS: Final = offloads.WHOLE
+"""The virtio-net header of most frames."""
+_FRAME_AT: Final[i64] = offloads.HEADER_SIZE
+_ADDRESSES: Final = 12
+_TAG_AT: Final[i64] = _FRAME_AT + _ADDRESSES
+_TAG_SIZE: Final = 4
 _TAG_TYPE: Final = 0x88A8
-_TAG_AT: Final = HEADER_SIZE + 12
-_TICKET: Final = Struct(f"=qqIIqII{keys.SIZE}s")
-"""The layout of `upcall.Ticket`, the metadata of an upcall, up to the end of its flow key."""
+_KEY_AT: Final = 40
+_TICKET_SIZE: Final = _KEY_AT + keys.SIZE
+"""The size of an `upcall.Ticket`, the metadata of an upcall, up to the end of its flow key."""
 _KEPT_TICKETS: Final = 512
 """The number of most recently read upcall tickets that stay reserved, because the kernel may split a long frame into
 several upcalls with the same ticket.
@@ -42,16 +56,16 @@ _PROTOCOL: Final = int(Reason.UPCALL_PROTOCOL)
 class Upcall:
     """A frame that the eBPF program has sent to ovs-vswitchd, with the metadata from its ticket."""
 
-    def __init__(self, ticket: tuple[Any, ...]) -> None:
-        self.sent_ns: int = ticket[0]
-        self.reason: int = ticket[1]
+    def __init__(self, ticket: bytes) -> None:
+        self.sent_ns = int(read_u64_le(ticket, 0))
+        self.reason = int(read_u64_le(ticket, 8))
         """A `Reason`."""
-        self.datagram: int = ticket[2]
-        self.rest: int = ticket[3]
-        self.destination: int = ticket[4]
-        self.action: int = ticket[5]
-        self.mru: int = ticket[6]
-        self.key: bytes = ticket[7]
+        self.datagram = int(read_u32_le(ticket, 16))
+        self.rest = int(read_u32_le(ticket, 20))
+        self.destination = int(read_u64_le(ticket, 24))
+        self.action = int(read_u32_le(ticket, 32))
+        self.mru = int(read_u32_le(ticket, 36))
+        self.key = ticket[_KEY_AT:]
         self.port = keys.IN_PORT.read(self.key)
         self.is_urgent = self.reason == _PROTOCOL
         self.frame = b""
@@ -61,6 +75,42 @@ class Upcall:
         """The amount charged against the limits on pending upcalls. If the kernel split a frame, its first part carries
         the whole cost.
         """
+
+
+@final
+class _Tickets:
+    """A map of tickets."""
+
+    def __init__(self, array: SharedArray[Any]) -> None:
+        self.length = array.length
+        self._stride = array.stride
+        self._memory = array.memory
+        self._words = array.words
+
+    def read(self, number: int) -> Upcall:
+        start = number * self._stride
+        return Upcall(self._memory[start : start + _TICKET_SIZE])
+
+    def write(self, number: int, key: bytes, action: int, mru: int, *, is_single: bool) -> None:
+        """Fill in the ticket of an injected frame."""
+        ticket = BytesWriter()
+        write_u64_le(ticket, 0)
+        write_u64_le(ticket, 1 if is_single else 0)
+        # The next two words matter only in upcalls.
+        write_u64_le(ticket, 0)
+        write_u64_le(ticket, 0)
+        write_u32_le(ticket, action)
+        write_u32_le(ticket, mru)
+        ticket.write(key)
+        start = number * self._stride
+        self._memory[start : start + _TICKET_SIZE] = ticket.getvalue()
+
+    def free(self, number: int) -> None:
+        self._words[number * self._stride // 8] = 0
+
+    def times(self) -> list[int]:
+        """For each ticket, the time when it was taken, or 0."""
+        return self._words[:: self._stride // 8].tolist()
 
 
 @final
@@ -87,8 +137,8 @@ class Upcalls:
     def __init__(self, maps: Maps, tap: Tap, fragments: KernelFragments) -> None:
         self.tap = tap
         self._fragments = fragments
-        self._tickets: SharedArray[Any] = maps.array(upcall.UPCALLS)
-        self._executions: SharedArray[Any] = maps.array(upcall.EXECUTIONS)
+        self._tickets = _Tickets(maps.array(upcall.UPCALLS))
+        self._executions = _Tickets(maps.array(upcall.EXECUTIONS))
         self._ports = _Backlogs(maps.array(PORTS), offsetof(Port, "backlog"))
         self._urgent = _Backlogs(maps.array(upcall.URGENT))
         self._destinations = _Backlogs(maps.array(upcall.DESTINATIONS))
@@ -105,47 +155,50 @@ class Upcalls:
         """Read a batch of upcalls. Raises `NetdevError` if the upcall TAP device was deleted."""
         found = []
         for data in self.tap.read_raw(_READ_AT_ONCE):
-            tag_type, number = _TAG.unpack_from(data, _TAG_AT)
             # Ignore frames without the tag of an upcall; the host's network stack sends such frames on any TAP device.
-            if tag_type != _TAG_TYPE or number >= self._tickets.length:
+            if len(data) < _TAG_AT + _TAG_SIZE or read_u16_be(data, _TAG_AT) != _TAG_TYPE:
                 continue
-            new = self._ticket(number)
+            number = int(read_u16_be(data, _TAG_AT + 2))
+            if number >= self._tickets.length:
+                continue
+            new = self._tickets.read(number)
             if not new.sent_ns:
                 continue
-            header = offloads.shortened(data[:HEADER_SIZE], _TAG.size)
-            new.frame, new.offload = offloads.read(header, data[HEADER_SIZE:_TAG_AT] + data[_TAG_AT + _TAG.size :])
+            new.frame = data[_FRAME_AT:_TAG_AT] + data[_TAG_AT + _TAG_SIZE :]
+            if not data.startswith(_NO_OFFLOADS):
+                header = offloads.shortened(data[:_FRAME_AT], _TAG_SIZE)
+                new.frame, new.offload = offloads.read(header, new.frame)
             new.cost = upcall.cost_of(new.rest) if self._is_first(number) else 0
             if new.rest:
-                new.frame = (
-                    (self._fragments.whole(new.frame, new.datagram, new.rest, new.sent_ns) or b"") if new.cost else b""
-                )
+                new.frame = self._reassembled(new)
             if new.action:
                 self._unserved.add(new)
             found.append(new)
         return found
 
+    def _reassembled(self, new: Upcall) -> bytes:
+        """The whole frame of an upcall whose end is in a reassembly buffer; empty if that is lost."""
+        if not new.cost:
+            return b""
+        return self._fragments.whole(new.frame, new.datagram, new.rest, new.sent_ns) or b""
+
     def note_served(self, served: Upcall) -> None:
-        self._unserved.discard(served)
+        if served.action:
+            self._unserved.discard(served)
 
     def awaited_actions(self) -> set[int]:
         """The indexes of the actions that waiting upcalls refer to, whether these have been read or not."""
         actions = {each.action for each in self._unserved}
         for number, _ in self._unread_tickets():
-            actions.add(self._ticket(number).action)
+            actions.add(self._tickets.read(number).action)
         return actions
 
     def _unread_tickets(self) -> list[tuple[int, int]]:
         """The number of each ticket whose frame has not been read, and the time when it was taken."""
-        times: list[int] = self._tickets.words[:: self._tickets.stride // 8].tolist()
+        times = self._tickets.times()
         return [
             (number, sent_ns) for number, sent_ns in enumerate(times) if sent_ns > 0 and number not in self._is_read
         ]
-
-    def _ticket(self, number: int) -> Upcall:
-        return Upcall(_TICKET.unpack_from(self._tickets.memory, number * self._tickets.stride))
-
-    def _free_ticket(self, number: int) -> None:
-        self._tickets.words[number * self._tickets.stride // 8] = 0
 
     def _is_first(self, ticket: int) -> bool:
         if ticket in self._is_read:
@@ -155,7 +208,7 @@ class Upcalls:
         if len(self._read) > _KEPT_TICKETS:
             oldest = self._read.popleft()
             self._is_read.remove(oldest)
-            self._free_ticket(oldest)
+            self._tickets.free(oldest)
         return True
 
     def refund(self, served: Upcall, cost: int) -> None:
@@ -176,10 +229,10 @@ class Upcalls:
         ports = []
         for number, sent_ns in self._unread_tickets():
             if sent_ns <= until_ns:
-                lost = self._ticket(number)
+                lost = self._tickets.read(number)
                 ports.append(lost.port)
                 self.refund(lost, upcall.cost_of(lost.rest))
-                self._free_ticket(number)
+                self._tickets.free(number)
         return ports
 
     def execute(
@@ -198,8 +251,14 @@ class Upcalls:
         Processing starts at the action with index `action` or, if that is 0, at the flow lookup.
         """
         number = self._sent = (self._sent + 1) % self._executions.length
-        _TICKET.pack_into(
-            self._executions.memory, number * self._executions.stride, 0, is_single, 0, 0, 0, action, mru, key
-        )
-        tagged = frame[:12] + _TAG.pack(_TAG_TYPE, number) + frame[12:]
-        return self.tap.write(tagged, None if offload is None else offload._replace(start=offload.start + _TAG.size))
+        self._executions.write(number, key, action, mru, is_single=is_single)
+
+        data = BytesWriter()
+        data.write(_NO_OFFLOADS)
+        data.write(frame[:_ADDRESSES])
+        write_u16_be(data, _TAG_TYPE)
+        write_u16_be(data, number)
+        data.write(frame[_ADDRESSES:])
+        if offload is None:
+            return self.tap.write_raw(data.getvalue())
+        return self.tap.write(data.getvalue()[_FRAME_AT:], offload._replace(start=offload.start + _TAG_SIZE))

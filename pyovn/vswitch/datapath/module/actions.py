@@ -7,14 +7,14 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias, final
 
+from pyovn.core.binary import BytesWriter
 from pyovn.core.caches import clearable_cache
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ETH_RARP, ETH_VLAN, SCTP, TAGS, TCP, UDP, PacketFields
 from pyovn.packet.packet import MPLS_TYPES
-from pyovn.runtime.linux.netlink import attribute
 from pyovn.vswitch.datapath import actions as dp
 from pyovn.vswitch.datapath.module import uapi
-from pyovn.vswitch.datapath.module.encoding import joined, u32
+from pyovn.vswitch.datapath.module.encoding import attribute, u32, write_header, write_u16
 from pyovn.vswitch.datapath.module.keys import LAYOUTS
 from pyovn.vswitch.datapath.module.uapi import Action, CtAttr, Key, NatAttr, Tunnel
 from pyovn.vswitch.host.shaping import priority_of
@@ -39,7 +39,6 @@ _ETH_BRIDGED = 0x6558
 _STRIP_MPLS = attribute(Action.POP_ETH, b"") + attribute(Action.POP_MPLS, _ETH_BRIDGED.to_bytes(2))
 _BEHIND_MPLS = (ETH_IPV4, ETH_IPV6, ETH_ARP, ETH_RARP, *MPLS_TYPES)
 """The Ethernet types onto which the kernel pushes an MPLS label."""
-_CT_ZONE = struct.Struct("=HHH2x")
 MAX_LENGTH = 0xFFF0
 
 _Slots: TypeAlias = tuple[tuple[int, int, int], ...]
@@ -96,6 +95,8 @@ class Encoder:
                 parts.append(_CT_CLEAR)
             elif type(action) is dp.Clone:
                 parts.append(self._clone(action))
+            elif type(action) is dp.Recirc:
+                self._recirc(action, parts)
             elif type(action) is dp.Reshape:
                 self._reshape(action, parts)
             else:
@@ -115,15 +116,13 @@ class Encoder:
         self.priority = priority
         return attribute(Action.CLONE, inner)
 
+    def _recirc(self, action: dp.Recirc, parts: list[bytes]) -> None:
+        if action.hash_basis is not None:
+            parts.append(attribute(Action.HASH, struct.pack("=II", self.kernel.hash_algorithm, action.hash_basis)))
+        parts.append(u32(Action.RECIRC, action.then.recirc_id))
+
     def _other(self, action: dp.DpAction) -> Iterator[bytes]:
         match action:
-            case dp.Recirc(then, basis):
-                yield (
-                    b""
-                    if basis is None
-                    else attribute(Action.HASH, struct.pack("=II", self.kernel.hash_algorithm, basis))
-                )
-                yield u32(Action.RECIRC, then.recirc_id)
             case dp.CheckPktLen(length, longer, other):
                 ways = (uapi.CHECK_PKT_LEN_ATTR_IF_GREATER, longer), (uapi.CHECK_PKT_LEN_ATTR_IF_LESS_EQUAL, other)
                 inside = b"".join(attribute(kind, u32(Action.RECIRC, point.recirc_id)) for kind, point in ways)
@@ -180,7 +179,7 @@ class Encoder:
     def _push_tag(self, tag_type: int, tag: int, parts: list[bytes]) -> None:
         self._has_stacked_tags |= bool(self.tag_types)
         self.tag_types = (tag_type, *self.tag_types)
-        parts.append(_PUSH_VLAN + struct.pack(">HH", tag_type, tag | slot.VLAN_PRESENT))
+        parts.append(_PUSH_VLAN + (tag_type << 16 | tag | slot.VLAN_PRESENT).to_bytes(4, "big"))
 
     def _pop_tag(self, parts: list[bytes]) -> int:
         """Remove the outer tag, or take back the action that has just pushed it. Returns its Ethernet type."""
@@ -248,18 +247,24 @@ class Encoder:
         eth_type = self.flow[slot.ETH_TYPE]
         if eth_type not in _NETWORK:
             raise Unsupported
-        pieces = [_CT_ZONE.pack(6, CtAttr.ZONE, action.zone)]
+        arguments = BytesWriter()
+        write_header(arguments, CtAttr.ZONE, 2)
+        write_u16(arguments, action.zone)
+        write_u16(arguments, 0)
         if action.commit:
-            pieces.append(_FORCE_COMMIT if action.force else _COMMIT)
-            if (policy := self.kernel.timeout_policy(action.zone, self.flow)) is not None:
+            arguments.write(_FORCE_COMMIT if action.force else _COMMIT)
+            policy = self.kernel.timeout_policy(action.zone, self.flow)
+            if policy is not None:
                 self.needs[slot.NW_PROTO] = -1
-                pieces.append(attribute(CtAttr.TIMEOUT, policy + b"\0") if policy else b"")
-        pieces.append(
-            _ct_changes(action.mark, action.label, action.helper, action.nat, 4 if eth_type == ETH_IPV4 else 16)
-        )
-        return joined(
-            [(Action.CT, b"".join(pieces))], b"" if action.then is None else u32(Action.RECIRC, action.then.recirc_id)
-        )
+            if policy:
+                arguments.write(attribute(CtAttr.TIMEOUT, policy + b"\0"))
+        address_size = 4 if eth_type == ETH_IPV4 else 16
+        arguments.write(_ct_changes(action.mark, action.label, action.helper, action.nat, address_size))
+
+        encoded = attribute(Action.CT, arguments.getvalue())
+        if action.then is not None:
+            encoded += u32(Action.RECIRC, action.then.recirc_id)
+        return encoded
 
 
 def tag_types_of(frame: bytes) -> tuple[int, ...]:
@@ -296,7 +301,7 @@ def _tunnel(action: dp.TunnelOutput, config: TunnelConfig | None, inner_tos: int
         parts.append((Tunnel.TP_DST, config.port.to_bytes(2, "big")))
     if action.options:
         parts.append((Tunnel.GENEVE_OPTS, encode_geneve(0, action.options, b"")[8:]))
-    return attribute(Action.SET, attribute(Key.TUNNEL, joined(parts)))
+    return attribute(Action.SET, attribute(Key.TUNNEL, b"".join([attribute(kind, data) for kind, data in parts])))
 
 
 @clearable_cache(4096)

@@ -7,8 +7,7 @@ from struct import Struct
 
 from pyovn.runtime.linux.genetlink import Channel, Request
 from pyovn.runtime.linux.netlink import attributes
-from pyovn.vswitch.datapath.module.encoding import joined
-from pyovn.vswitch.datapath.module.uapi import PACKET_CMD_EXECUTE, Cmd, PacketAttr
+from pyovn.vswitch.datapath.module.uapi import Cmd
 
 _HEAD, U32 = Struct("=BBxxi"), Struct("=I")
 """The message header (struct genlmsghdr followed by struct ovs_header), and a 32-bit attribute value."""
@@ -43,14 +42,13 @@ class Families:
             self.channel.close()
             raise
 
+    def header(self, family: int, command: int) -> bytes:
+        """The start of a request's body, which its attributes follow."""
+        return _HEAD.pack(command, 2 if family == self.datapath else 1, self.ifindex)
+
     def message(self, family: int, command: int, body: bytes, flags: int = 0) -> Request:
         """Build a request for `channel.send`."""
-        return family, flags, _HEAD.pack(command, 2 if family == self.datapath else 1, self.ifindex) + body
-
-    def execution(self, frame: bytes, key: bytes, actions: bytes, rest: bytes) -> Request:
-        """Build the request that executes actions on a frame. `rest` holds further encoded attributes."""
-        body = joined([(PacketAttr.PACKET, frame), (PacketAttr.KEY, key), (PacketAttr.ACTIONS, actions)], rest)
-        return self.message(self.packet, PACKET_CMD_EXECUTE, body)
+        return family, flags, self.header(family, command) + body
 
     def request(self, family: int, command: int, body: bytes, flags: int = 0) -> bytes:
         """Send a request and return its reply. Raises `OSError` if the kernel refuses."""

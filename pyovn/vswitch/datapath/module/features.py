@@ -7,7 +7,7 @@ import struct
 
 from pyovn.runtime.linux.netlink import attribute
 from pyovn.vswitch.datapath.module import uapi
-from pyovn.vswitch.datapath.module.encoding import u32
+from pyovn.vswitch.datapath.module.encoding import execution, u32
 from pyovn.vswitch.datapath.module.families import Families
 from pyovn.vswitch.datapath.module.uapi import Action, CtAttr, Key, PacketAttr
 
@@ -46,10 +46,9 @@ def best_hash_algorithm(families: Families) -> int:
 
 
 def _takes(families: Families, action: bytes) -> bool:
+    body = execution(_FRAME, u32(Key.SKB_MARK, 0), action) + attribute(PacketAttr.PROBE, b"")
     try:
-        families.channel.request(
-            *families.execution(_FRAME, u32(Key.SKB_MARK, 0), action, attribute(PacketAttr.PROBE, b""))
-        )
+        families.request(families.packet, uapi.PACKET_CMD_EXECUTE, body)
     except OSError:
         return False
     return True

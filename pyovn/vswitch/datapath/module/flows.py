@@ -9,9 +9,9 @@ import logging
 import struct
 import time
 from collections.abc import Iterable, Iterator, Sequence
-from hashlib import blake2b
-from typing import final
+from typing import Final, final
 
+from pyovn.core.binary import BytesWriter
 from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.runtime.linux.genetlink import Request
@@ -19,7 +19,7 @@ from pyovn.runtime.linux.netlink import CREATE, ECHO, attribute, attributes
 from pyovn.vswitch.datapath.interface import Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.module import uapi
-from pyovn.vswitch.datapath.module.encoding import joined, u32
+from pyovn.vswitch.datapath.module.encoding import u32, write_attribute
 from pyovn.vswitch.datapath.module.families import Families, number_in, parsed
 from pyovn.vswitch.datapath.module.key_shapes import KernelMask
 from pyovn.vswitch.datapath.module.uapi import Action, Cmd, FlowAttr, Key
@@ -33,8 +33,8 @@ the flow.
 """
 _STATS = struct.Struct("=QQ")
 _USED = struct.Struct("=Q")
-_UFID_HEADER = attribute(FlowAttr.UFID, bytes(16))[:4]
-_ONLY_STATS = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_ALL)
+_UFID_HEADER: Final = attribute(FlowAttr.UFID, bytes(16))[:4]
+_ONLY_STATS: Final = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_ALL)
 _WITHOUT_MASKS = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_MASK)
 _DELETED_AT_ONCE = 64
 LOG_INTERVAL_S = 60.0
@@ -66,6 +66,7 @@ class KernelFlow:
         self.packets = self.bytes = 0
 
 
+@final
 class FlowTable:
     """The flows in the kernel's datapath, and the queue of pending requests."""
 
@@ -86,6 +87,9 @@ class FlowTable:
         self._undeleted: list[bytes] = []
         """The attributes that identify each flow that the kernel has failed to delete."""
         self.generation = min(set(range(1, 256)) - self._read_inherited(), default=1)
+        self._ufid_start = _MAGIC + bytes((self.generation,))
+        self._family = families.flow
+        self._headers = {command: families.header(families.flow, command) for command in (Cmd.NEW, Cmd.SET, Cmd.DEL)}
 
     def _read_inherited(self) -> set[int]:
         """Note the flows of previous processes, and the meters and ports that they use. Returns their generations.
@@ -114,8 +118,7 @@ class FlowTable:
         kernel.
         """
         megaflow = flow.megaflow
-        masked = blake2b(flow.mask.apply(flow.key), digest_size=12).digest()
-        ufid = _MAGIC + bytes((self.generation,)) + masked
+        ufid = self._ufid_start + flow.mask.digest(flow.key)
         known = self.flows.setdefault(ufid, flow)
         if known is flow:
             self.by_port[flow.origin] = self.by_port.get(flow.origin, 0) + 1
@@ -125,10 +128,24 @@ class FlowTable:
         megaflow.handle[ufid] = known
         known.key, known.port, known.is_successor = flow.key, flow.port, flow.is_successor
         self._puts[len(self.waiting)] = ufid
-        self.waiting.append(self._flow(Cmd.NEW, ufid, _match(flow, actions), CREATE))
+        self.waiting.append((self._family, CREATE, self._writing(Cmd.NEW, ufid, flow, actions)))
 
-    def _flow(self, command: int, ufid: bytes, rest: bytes, flags: int) -> Request:
-        return self._families.message(self._families.flow, command, _UFID_HEADER + ufid + _ONLY_STATS + rest, flags)
+    def _naming(self, command: int, ufid: bytes) -> BytesWriter:
+        """Begin the body of a request about one flow, whose reply has only the flow's counters."""
+        body = BytesWriter()
+        body.write(self._headers[command])
+        body.write(_UFID_HEADER)
+        body.write(ufid)
+        body.write(_ONLY_STATS)
+        return body
+
+    def _writing(self, command: int, ufid: bytes, flow: KernelFlow, actions: bytes) -> bytes:
+        """The body of a request that adds or modifies a flow."""
+        body = self._naming(command, ufid)
+        write_attribute(body, FlowAttr.KEY, flow.key)
+        write_attribute(body, FlowAttr.MASK, flow.mask.attributes)
+        write_attribute(body, FlowAttr.ACTIONS, actions)
+        return body.getvalue()
 
     def flush(self) -> dict[int, bool]:
         """Send the waiting requests.
@@ -165,8 +182,9 @@ class FlowTable:
 
     def change(self, modified: Sequence[tuple[bytes, bytes]], deleted: Sequence[bytes]) -> list[Usage]:
         """Modify the flows given as (UFID, actions), and delete the flows in `deleted`. Returns their usage so far."""
-        requests = [self._flow(Cmd.SET, ufid, _match(self.flows[ufid], actions), ECHO) for ufid, actions in modified]
-        requests += (self._flow(Cmd.DEL, ufid, b"", ECHO) for ufid in deleted)
+        bodies = [self._writing(Cmd.SET, ufid, self.flows[ufid], actions) for ufid, actions in modified]
+        bodies += [self._naming(Cmd.DEL, ufid).getvalue() for ufid in deleted]
+        requests = [(self._family, ECHO, body) for body in bodies]
         replies = self._families.channel.send(requests)
         usage = list(self._usage(parsed(reply) for reply in replies.values() if isinstance(reply, bytes)))
         for at, ufid in enumerate(deleted, len(modified)):
@@ -260,10 +278,6 @@ def _name(found: dict[int, bytes]) -> bytes:
 
 def _is_temporary(reply: bytes | OSError | None) -> bool:
     return isinstance(reply, OSError) and reply.errno in _TEMPORARY
-
-
-def _match(flow: KernelFlow, actions: bytes) -> bytes:
-    return joined([(FlowAttr.KEY, flow.key), (FlowAttr.MASK, flow.mask.attributes), (FlowAttr.ACTIONS, actions)])
 
 
 def _arguments(actions: bytes, wanted: int) -> Iterator[int]:

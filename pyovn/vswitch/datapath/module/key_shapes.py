@@ -1,7 +1,7 @@
 """Reads and masks the kernel's flow keys without walking their attributes.
 
 A key has about twenty attributes, but a host's keys come in few *shapes*: the same attributes at the same offsets. Each
-shape is analysed once. After that, reading a key takes two calls of `struct`, and its mask comes from a cache.
+shape is analysed once. After that, a key is read and masked word by word, and its mask comes from a cache.
 """
 
 from __future__ import annotations
@@ -9,31 +9,31 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import lru_cache
 from hashlib import blake2b
-from operator import itemgetter
-from struct import Struct
-from typing import Any, Literal, final
+from typing import Final, final
 
+from pyovn.core.binary import BytesWriter, read_u32_le, write_u32_le
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_NONE, LABELS, TAGS, PacketFields, empty_flow
+from pyovn.packet.flow import ETH_NONE, LABELS, TAGS
 from pyovn.runtime.linux.netlink import attribute_spans, attributes
-from pyovn.vswitch.datapath.interface import TunnelKey
+from pyovn.vswitch.datapath.key_fields import KeyField, read_fields
+from pyovn.vswitch.datapath.module.encoding import IS_LITTLE_ENDIAN, read_u32
 from pyovn.vswitch.datapath.module.keys import (
     FRAGMENTS,
     LAYOUTS,
-    NATIVE,
     is_matchable,
     mask_for,
     options_mask,
     parse_tunnel,
 )
 from pyovn.vswitch.datapath.module.uapi import Key, Tunnel
+from pyovn.vswitch.datapath.packet import TunnelKey
 
 MAX_SHAPES = 64
 """The maximum number of cached key layouts per key length. VMs choose the headers of their packets, so the cache must
 be bounded.
 """
 _HEADER = 4
-_CODES = {1: "B", 2: "H", 4: "I"}
+_UFID_DIGEST_SIZE: Final = 12
 _TAG_PRESENT = slot.VLAN_PRESENT >> 8
 
 
@@ -46,42 +46,37 @@ class ParsedKey:
 
     def __init__(self, key: bytes, vlan_limit: int) -> None:
         shape = self.shape = shape_of(key, vlan_limit)
-        flow = self.flow = empty_flow()
-        flow[slot.ETH_TYPE] = ETH_NONE
-        for reader in shape.readers:
-            reader.read(key, flow)
-        flow[slot.NW_FRAG] = FRAGMENTS[flow[slot.NW_FRAG]]
-        self.in_port = flow[slot.IN_PORT]
-        self.recirc_id = flow[slot.RECIRC_ID]
-        flow[slot.IN_PORT] = flow[slot.RECIRC_ID] = 0
+        flow = self.flow = read_fields(key, shape.fields)
+        if not shape.has_eth_type:
+            flow[slot.ETH_TYPE] = ETH_NONE
+        if flow[slot.NW_FRAG]:
+            flow[slot.NW_FRAG] = FRAGMENTS[flow[slot.NW_FRAG]]
+        self.in_port: int = read_u32(key, shape.in_port_at) if shape.in_port_at else 0
+        self.recirc_id: int = read_u32(key, shape.recirc_id_at) if shape.recirc_id_at else 0
         self.tunnel: TunnelKey | None = (
             parse_tunnel(key[shape.tunnel_start : shape.tunnel_end]) if shape.tunnel_end else None
         )
 
 
 @final
-class _Reader:
-    """Reads the fields of a key that have one byte order.
+class _KeyBits:
+    """Some bits of the keys of one shape. They are given as the offset and the mask of each run of bytes."""
 
-    They are given as (index in `PacketFields`, first byte, end).
-    """
+    def __init__(self, runs: list[tuple[int, bytes]]) -> None:
+        end = max([start + len(bits) for start, bits in runs], default=0)
+        mask = bytearray(end + 3 & ~3)
+        for start, bits in runs:
+            mask[start : start + len(bits)] = bits
+        self._mask = bytes(mask)
+        self._offsets = [at for at in range(0, len(mask), 4) if read_u32_le(self._mask, at)]
+        """The words that have any of the bits. Netlink aligns attributes to words of four bytes."""
 
-    def __init__(self, fields: list[tuple[int, int, int]], order: str) -> None:
-        codes = "<" if order == "little" else ">"
-        before = 0
-        self._slots: list[int] = []
-        for at, start, end in sorted(fields, key=itemgetter(1)):
-            codes += f"{start - before}x{_CODES.get(end - start, f'{end - start}s')}"
-            before = end
-            self._slots.append(at)
-        self._unpack = Struct(codes).unpack_from
-        self._order: Any = order
-
-    def read(self, key: bytes, flow: PacketFields) -> None:
-        values: tuple[Any, ...] = self._unpack(key)
-        for place in range(len(values)):
-            value = values[place]
-            flow[self._slots[place]] = int.from_bytes(value, self._order) if isinstance(value, bytes) else value
+    def of(self, key: bytes) -> bytes:
+        """These words of a key, without their other bits."""
+        words = BytesWriter()
+        for at in self._offsets:
+            write_u32_le(words, read_u32_le(key, at) & read_u32_le(self._mask, at))
+        return words.getvalue()
 
 
 @final
@@ -93,21 +88,17 @@ class KernelMask:
 
     def __init__(self, attributes: bytes, matched: list[tuple[int, bytes]]) -> None:
         self.attributes = attributes
-        codes = "="
-        end = 0
-        for start, bits in matched:
-            codes = f"{codes}{start - end}x{len(bits)}s"
-            end = start + len(bits)
-        self._unpack = Struct(codes).unpack_from
-        self._bits = int.from_bytes(b"".join([bits for _, bits in matched]))
-        self._size = sum([len(bits) for _, bits in matched])
-        self._prefix = blake2b(attributes, digest_size=16).digest()
+        self._matched = _KeyBits(matched)
+        self._hash_of_mask = blake2b(blake2b(attributes, digest_size=16).digest(), digest_size=_UFID_DIGEST_SIZE)
 
-    def apply(self, key: bytes) -> bytes:
-        """The masked key, which is the same for all packets of a flow, even if they differ in attributes that the mask
-        lacks. It begins with a digest of the mask.
+    def digest(self, key: bytes) -> bytes:
+        """A digest of the mask and the masked key.
+
+        It is the same for all packets of a flow, even if they differ in attributes that the mask lacks.
         """
-        return self._prefix + (int.from_bytes(b"".join(self._unpack(key))) & self._bits).to_bytes(self._size)
+        hashed = self._hash_of_mask.copy()
+        hashed.update(self._matched.of(key))
+        return hashed.digest()
 
 
 @final
@@ -119,19 +110,13 @@ class KeyShape:
         self.vlan_limit = vlan_limit
         self.tag_types = _tag_types(example)
         """The Ethernet types of the VLAN tags, outermost first."""
-        structure = bytearray(len(example))
-        for start, bits in _structure(example, 0, len(example)):
-            structure[start : start + len(bits)] = bits
-        self.structure_bits = int.from_bytes(structure)
-        self.structure = int.from_bytes(example) & self.structure_bits
+        self.structure_bits = _KeyBits(list(_structure(example, 0, len(example))))
+        self.structure = self.structure_bits.of(example)
+        self.fields = list(_fields(example, 0, len(example), TAGS[:vlan_limit]))
+        self.has_eth_type = any(field.at == slot.ETH_TYPE for field in self.fields)
         spans = {kind: (start, end) for kind, start, end in attribute_spans(example, 0, len(example))}
-        by_order: dict[str, list[tuple[int, int, int]]] = {"big": [], NATIVE: []}
-        for at, place, order in _fields(example, 0, len(example), TAGS[:vlan_limit]):
-            by_order[order].append((at, place.start, place.stop))
-        for kind, at in ((Key.IN_PORT, slot.IN_PORT), (Key.RECIRC_ID, slot.RECIRC_ID)):
-            if kind in spans:
-                by_order[NATIVE].append((at, spans[kind][0], spans[kind][1]))
-        self.readers = [_Reader(fields, order) for order, fields in by_order.items()]
+        self.in_port_at, _ = spans.get(Key.IN_PORT, (0, 0))
+        self.recirc_id_at, _ = spans.get(Key.RECIRC_ID, (0, 0))
         self.tunnel_start, self.tunnel_end = spans.get(Key.TUNNEL, (0, 0))
 
 
@@ -140,10 +125,9 @@ _shapes: dict[tuple[int, int], list[KeyShape]] = {}
 
 def shape_of(key: bytes, vlan_limit: int) -> KeyShape:
     """The layout of a flow key's attributes, from the cache if possible."""
-    number = int.from_bytes(key)
     known = _shapes.setdefault((len(key), vlan_limit), [])
     for shape in known:
-        if number & shape.structure_bits == shape.structure:
+        if shape.structure_bits.of(key) == shape.structure:
             return shape
     known[MAX_SHAPES - 1 :] = []
     known.append(KeyShape(key, vlan_limit))
@@ -177,23 +161,20 @@ def _tag_types(key: bytes) -> tuple[int, ...]:
     return int.from_bytes(found[Key.ETHERTYPE]), *_tag_types(found[Key.ENCAP])
 
 
-def _fields(
-    key: bytes, first: int, last: int, tags: tuple[int, ...]
-) -> Iterator[tuple[int, slice, Literal["big", "little"]]]:
+def _fields(key: bytes, first: int, last: int, tags: tuple[int, ...]) -> Iterator[KeyField]:
     spans = {kind: (start, end) for kind, start, end in attribute_spans(key, first, last)}
     for kind, (start, end) in spans.items():
         if (layout := LAYOUTS.get(kind)) is not None:
-            yield from (
-                (at, slice(start + low, start + high), NATIVE if layout.is_native else "big")
-                for at, low, high in layout.fields
-            )
+            for at, low, high in layout.fields:
+                yield KeyField(at, start + low, high - low, layout.is_native and IS_LITTLE_ENDIAN)
         elif kind == Key.MPLS:
-            yield from ((at, slice(label, label + 4), "big") for at, label in zip(LABELS, range(start, end, 4)))
+            for at, label in zip(LABELS, range(start, end, 4)):
+                yield KeyField(at, label, 4)
     if tags and Key.VLAN in spans and key[spans[Key.VLAN][0]] & _TAG_PRESENT:
-        yield tags[0], slice(*spans[Key.VLAN]), "big"
+        yield KeyField(tags[0], spans[Key.VLAN][0], 2)
         yield from _fields(key, *spans[Key.ENCAP], tags[1:])
     elif Key.ETHERTYPE in spans:
-        yield slot.ETH_TYPE, slice(*spans[Key.ETHERTYPE]), "big"
+        yield KeyField(slot.ETH_TYPE, spans[Key.ETHERTYPE][0], 2)
 
 
 @lru_cache(maxsize=4096)

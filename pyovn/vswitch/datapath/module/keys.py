@@ -10,8 +10,8 @@ from pyovn.core.caches import clearable_cache
 from pyovn.packet import slot
 from pyovn.packet.flow import LABELS, TAGS, PacketFields
 from pyovn.runtime.linux.netlink import attribute, attributes
-from pyovn.vswitch.datapath.interface import TunnelKey
 from pyovn.vswitch.datapath.module.uapi import Key, Tunnel
+from pyovn.vswitch.datapath.packet import TunnelKey
 from pyovn.vswitch.model.frozen_state import is_tunnel
 
 NATIVE: Final = sys.byteorder

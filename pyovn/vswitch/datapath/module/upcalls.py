@@ -8,26 +8,23 @@ eBPF datapath.
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Hashable
-from struct import Struct
 from typing import Final, final
 
+from pyovn.core.binary import i64
 from pyovn.core.caches import clearable_cache
 from pyovn.packet.destination import destination_of
 from pyovn.runtime.linux import batch, netdev
 from pyovn.runtime.linux.genetlink import open_socket
 from pyovn.runtime.linux.netlink import RECEIVED, SOL_NETLINK, attributes
+from pyovn.vswitch.datapath.module.encoding import HEADER, attribute, read_u16, read_u32
 from pyovn.vswitch.datapath.module.uapi import Key, PacketAttr, Tunnel
 
 MAX_READ = 4 * batch.NUMBER
 _NO_ENOBUFS = 5
 _NLMSG_HEADER = 16
 _FAMILY_HEADER: Final = 8
-_HEADER: Final = 4
 _KIND: Final = 0x3FFF
-_NUMBER: Final = Struct("=I")
-_IS_LITTLE_ENDIAN: Final = sys.byteorder == "little"
 _PACKET: Final = int(PacketAttr.PACKET)
 _KEY: Final = int(PacketAttr.KEY)
 _USERDATA: Final = int(PacketAttr.USERDATA)
@@ -73,20 +70,19 @@ class Upcall:
         self.frame = self.key = self.userdata = b""
         self.rest = b""
         """The attributes that must be passed back to execute the packet."""
-        at = _FAMILY_HEADER
-        while at + _HEADER <= len(message):
-            size = max(_u16(message, at), _HEADER)
-            kind = _u16(message, at + 2) & _KIND
-            end = at + (size + 3 & ~3)
+        at: i64 = _FAMILY_HEADER
+        while at + HEADER <= len(message):
+            size = max(read_u16(message, at), HEADER)
+            kind = read_u16(message, at + 2) & _KIND
             if kind == _PACKET:
-                self.frame = message[at + _HEADER : at + size]
+                self.frame = message[at + HEADER : at + size]
             elif kind == _KEY:
-                self.key = message[at + _HEADER : at + size]
+                self.key = message[at + HEADER : at + size]
             elif kind == _USERDATA:
-                self.userdata = message[at + _HEADER : at + size]
+                self.userdata = message[at + HEADER : at + size]
             elif kind in (_MRU, _HASH):
-                self.rest += message[at:end].ljust(end - at, b"\0")
-            at = end
+                self.rest += attribute(kind, message[at + HEADER : at + size])
+            at += size + 3 & ~3
         self.port = 0
         self.destination: Hashable = b""
         """For a tunnel packet, a tuple of the sending host's address, OVN's logical ports and the Ethernet
@@ -101,21 +97,17 @@ class Upcall:
         """
         key = self.key
         tunnel = b""
-        at = 0
-        while at + 2 * _HEADER <= len(key):
-            size = max(_u16(key, at), _HEADER)
-            kind = _u16(key, at + 2) & _KIND
+        at: i64 = 0
+        while at + 2 * HEADER <= len(key):
+            size = max(read_u16(key, at), HEADER)
+            kind = read_u16(key, at + 2) & _KIND
             if kind == _IN_PORT:
-                self.port = _NUMBER.unpack_from(key, at + _HEADER)[0]
+                self.port = read_u32(key, at + HEADER)
                 break
             if kind == _TUNNEL:
-                tunnel = key[at + _HEADER : at + size]
+                tunnel = key[at + HEADER : at + size]
             at += size + 3 & ~3
         self.destination = (*_logical_ports(tunnel), self.frame[:6]) if tunnel else destination_of(self.frame)
-
-
-def _u16(data: bytes, at: int) -> int:
-    return data[at] | data[at + 1] << 8 if _IS_LITTLE_ENDIAN else data[at] << 8 | data[at + 1]
 
 
 @clearable_cache(4096)

@@ -35,6 +35,7 @@ from pyovn.vswitch.datapath.actions import (
 from pyovn.vswitch.datapath.counters import count
 from pyovn.vswitch.datapath.dp_hash import dp_hash
 from pyovn.vswitch.datapath.learning import learn
+from pyovn.vswitch.datapath.packet import TunnelKey
 from pyovn.vswitch.datapath.python.exact_match import MeterUse, Trail
 from pyovn.vswitch.datapath.python.headers import exact_key
 from pyovn.vswitch.datapath.python.state import DatapathState, PortCache
@@ -48,6 +49,7 @@ from pyovn.vswitch.model.meters import MeterState, admits, has_tokens
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.tunnel import encap
 from pyovn.vswitch.tunnel.arrivals import Arrival, arrival_of
+from pyovn.vswitch.tunnel.fields import write_fields, write_options
 from pyovn.vswitch.tunnel.unknown_source import count_unknown_source
 
 RUNTS = counter("datapath_drop_rx_invalid_packet")
@@ -177,10 +179,10 @@ def _receive_inner(
             _receive_inner(dp, datagram, arrival, whole, None, now=now)
         return
     flow = packet.flow
-    encap.write_fields(flow, got, family=datagram.family, remote=datagram.remote, local=datagram.local)
-    flow[slot.TUN_TOS] = datagram.tos
-    flow[slot.TUN_TTL] = datagram.ttl
-    has_valid_options = encap.write_options(flow, got, arrival.bridge.tlv.values())
+    write_fields(
+        flow, TunnelKey(datagram.family, datagram.remote, datagram.local, got.key, datagram.tos, datagram.ttl, got.oam)
+    )
+    has_valid_options = write_options(flow, got.options, arrival.bridge.tlv)
     if not has_valid_options or not encap.take_congestion(flow, datagram.tos):
         (CONGESTED if has_valid_options else BAD_TUNNEL_OPTIONS).count += 1
         port.rx_dropped += 1
@@ -212,7 +214,7 @@ def enter(dp: DatapathState, point: RecircPoint, packet: Packet, now: float, dep
         ofproto.hits += 1
     elif point.state.bridge in ofproto.bridges:
         ofproto.misses += 1
-        megaflow = new_megaflow(ofproto, point, packet.flow, length, now)
+        megaflow = new_megaflow(ofproto, point, packet.flow.copy(), length, now)
     else:
         return
     count(ofproto, megaflow, length, now)

@@ -17,8 +17,9 @@ from pyovn.vswitch.conntrack.key import Key, reversed_key
 from pyovn.vswitch.conntrack.selection import matches
 from pyovn.vswitch.datapath.actions import DpAction
 from pyovn.vswitch.datapath.ebpf.program.stages import Stage, timeouts_of
-from pyovn.vswitch.datapath.interface import Connection, DpPacket, Status, Usage, ZoneLimit
+from pyovn.vswitch.datapath.interface import Connection, Status, Usage, ZoneLimit
 from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.datapath.packet import DpPacket
 from pyovn.vswitch.datapath.python import forward
 from pyovn.vswitch.datapath.python.state import DatapathState, PortCache
 from pyovn.vswitch.effects import CloseUdp, OpenUdp

@@ -13,7 +13,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
 from pyovn.vswitch.datapath.actions import Choice, Recirc
 from pyovn.vswitch.datapath.ebpf import keys
-from pyovn.vswitch.datapath.ebpf.actions import encode
+from pyovn.vswitch.datapath.ebpf.actions import encode, in_order
 from pyovn.vswitch.datapath.ebpf.program import choice
 from pyovn.vswitch.datapath.ebpf.program.actions import Kind
 from pyovn.vswitch.datapath.ebpf.program.key import Key
@@ -36,9 +36,10 @@ def test_ebpf_program_and_daemon_select_the_same_bucket(seed):
     wanted = Choice(random.choice((0, 2**64 - 1)), tuple(slots), tuple(ids))
     key = Key.from_buffer_copy(sum(value << fields[at].shift for at, value in zip(slots, values)).to_bytes(keys.SIZE))
     scratch = choice.Scratch()
-    for step in encode([Recirc(RecircPoint(FrozenState("br0", (), (), ()), 1), None, wanted)], eth_type, {})[:-1]:
+    recirc = Recirc(RecircPoint(FrozenState("br0", (), (), ()), 1), None, wanted)
+    for step in in_order(encode([recirc], eth_type, {}))[:-1]:
         run, arguments = (
-            (choice.draw, choice.Buckets) if step.kind is Kind.DRAW else (choice.hash_fields, choice.Fields)
+            (choice.draw, choice.Buckets) if step.kind == Kind.DRAW else (choice.hash_fields, choice.Fields)
         )
         run(scratch, key, arguments.from_buffer_copy(step.arguments.ljust(100, b"\0")), step.number)
     basis = crc32(repr((wanted.seed, values)).encode())

@@ -13,7 +13,8 @@ from pyovn.vswitch.datapath.ebpf.program.flow_table import FLOWS, MAX_MASKS
 
 
 def masked(key, mask):
-    return kernel_flows.masked(keys.stored(key), keys.IN_PORT.bits | mask)
+    key_mask = keys.KeyMask(keys.IN_PORT.bits | mask)
+    return key_mask, key_mask.apply(keys.stored(key))
 
 
 def test_failed_insert_into_a_full_flow_table_leaks_no_mask(monkeypatch):
@@ -23,12 +24,12 @@ def test_failed_insert_into_a_full_flow_table_leaks_no_mask(monkeypatch):
             table = kernel_flows.FlowTable(maps, secret=1)
         except bpf.BpfError as error:
             pytest.skip(f"needs bpf(2): {error}")
-        only = table.put(masked(0, 1), 1, reserve=0)
+        only = table.put(*masked(0, 1), 1, reserve=0)
         for mask in range(2, 2 + MAX_MASKS):
             with pytest.raises(slots.FullError):
-                table.put(masked(0, mask), 1, reserve=0)
+                table.put(*masked(0, mask), 1, reserve=0)
         table.delete(only)
-        assert table.read(table.put(masked(0xFFFF, 0xF000), 7, reserve=0)) == (0xF000, 7)
+        assert table.read(table.put(*masked(0xFFFF, 0xF000), 7, reserve=0)) == (0xF000, 7)
 
 
 @pytest.fixture
@@ -42,7 +43,7 @@ def maps():
 
 
 def output(port):
-    return (Step(Kind.OUTPUT, port, 0, b"", None),)
+    return Step(Kind.OUTPUT, None, port)
 
 
 def test_larger_table_of_actions_has_the_earlier_actions(maps):
