@@ -109,6 +109,14 @@ class Fault(Value, frozen=True):
         """The remedy as one command line."""
         return chained(*self.remedy) if self.remedy else None
 
+    def __lt__(self, other: Fault) -> bool:
+        """Order faults by their rows. The indexes of the query engine sort their values too."""
+        return self._rank() < other._rank()
+
+    def _rank(self) -> tuple[str, ...]:
+        name = self.row.name if self.row else ""
+        return self.table, name, self.sentence, *map(line_of, self.remedy), self.uuid
+
     def with_fix(self, fix: Fix | None) -> Fault:
         return replace(self, remedy=(fix,) if fix else ())
 
@@ -143,13 +151,3 @@ def row_fault(
 ) -> Fault:
     """A mistake in a row, which `pyovn problems` lists. `name` is the row's UUID if it has none."""
     return Fault(sentence, Row(table, name, column, uuid), (fix,) if fix else (), is_row_wrong=True, **fields)
-
-
-def by_row(faults: Iterable[Fault]) -> list[Fault]:
-    """Sort faults by the table and the name of their rows."""
-
-    def key(fault: Fault) -> tuple[str, ...]:
-        name = fault.row.name if fault.row else ""
-        return fault.table, name, fault.sentence, *map(line_of, fault.remedy), fault.uuid
-
-    return sorted(faults, key=key)

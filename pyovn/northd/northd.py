@@ -13,7 +13,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from pyovn.catalogue.fault import Fault, by_row
+from pyovn.catalogue.fault import Fault
 from pyovn.core.caches import clear_caches
 from pyovn.core.machine import NEVER
 from pyovn.core.management import PauseReason
@@ -217,7 +217,7 @@ class Northd:
         problems = list(self.db.items(PROBLEMS))
         if self._compilation is not None:
             problems += self._compilation.allotments.problems
-        return by_row(problems)
+        return sorted(problems)
 
     @property
     def left_out(self) -> list[str]:

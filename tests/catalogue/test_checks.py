@@ -7,7 +7,7 @@ import pytest
 from pyovn.catalogue import ports
 from pyovn.catalogue.addresses import Holder, Owner, duplicate_fault, rivals
 from pyovn.catalogue.entries import network_replacement, with_member
-from pyovn.catalogue.fault import Fault, by_row, row_fault
+from pyovn.catalogue.fault import Fault, row_fault
 from pyovn.catalogue.fix import Blank, line_of
 from pyovn.catalogue.health_checks import unanswerable
 from pyovn.catalogue.hosts import Host, similar_network
@@ -158,4 +158,9 @@ def test_one_entry_of_a_list_is_replaced():
 
 def test_faults_are_sorted_and_titled_by_their_rows():
     faults = [row_fault("B", "a", "x"), row_fault("A", "b", "x"), row_fault("A", "a", "y"), Fault("z")]
-    assert [fault.text for fault in by_row(faults)] == ["z", "A a: y", "A b: x", "B a: x"]
+    assert [fault.text for fault in sorted(faults)] == ["z", "A a: y", "A b: x", "B a: x"]
+
+
+def test_faults_with_one_sentence_are_sorted_by_their_fixes_and_stay_hashable():
+    first, second = (row_fault("A", "a", "", network_replacement("p", old, "new")) for old in "ab")
+    assert sorted({second, first, first}) == [first, second]

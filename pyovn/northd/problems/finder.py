@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pyovn.catalogue.fault import Fault, by_row
+from pyovn.catalogue.fault import Fault
 from pyovn.core.value import replace
 from pyovn.northd.problems.contents import PROBLEMS, SHOWN
 from pyovn.ovsdb.change import Change
@@ -18,7 +18,7 @@ SB_TABLES = (sb.Chassis, sb.ChassisPrivate, sb.DatapathBinding, sb.Encap, sb.Por
 
 def ordered(problems: Iterable[Fault]) -> list[Fault]:
     """Mistakes sorted by row, followed by the rows that have no effect yet."""
-    return sorted(by_row(problems), key=lambda problem: problem.is_warning)
+    return sorted(problems, key=lambda problem: (problem.is_warning, problem))
 
 
 def in_release(problems: Iterable[Fault], newer_release: str) -> list[Fault]:

@@ -79,3 +79,10 @@ def test_undo_accepts_nb(lab):
     assert "spare" not in lab.must("node1", "ovn-nbctl ls-list")
     assert "ls-add spare" in lab.must("node1", "pyovn undo --nb=/var/lib/ovn/ovnnb_db.db")
     assert "unix:/none" in lab.sh("node1", "pyovn undo --nb=unix:/none last").err
+
+
+def test_problems_accepts_a_router_that_has_its_address_in_several_rows(lab):
+    lab.router("r1", "red", outside="172.16.0.2/24")
+    lab.nbctl("lr-nat-add", "r1", "snat", "172.16.0.2", "10.8.0.0/24")
+    lab.sync()
+    assert "both have" not in lab.must("node1", "pyovn problems")

@@ -42,9 +42,7 @@ def with_fix(
     try:
         rows = _after_undo(log.database, undo_plan.configuring(log.commits), names, present)
     except UndoRefused as error:
-        return replace(
-            history, advice=(f"{BY_HAND}; `{undo_plan.NAME}` refuses, because {str(error).partition(', by')[0]}",)
-        )
+        return replace(history, advice=(f"{BY_HAND}; `{undo_plan.NAME}` refuses, because {error.reason}",))
     trial.move_to(present)
     after = trial.outcome(rows)
     line = request.undo_command(log, names)

@@ -31,7 +31,11 @@ NAMED = ("Logical_Switch", "Logical_Router", "Load_Balancer")
 
 
 class UndoRefused(Exception):
-    """Some transactions cannot be reverted. The text says why."""
+    """Some transactions cannot be reverted. The text has the reason, and then any details."""
+
+    def __init__(self, reason: str, details: str = "") -> None:
+        super().__init__(reason + details)
+        self.reason = reason
 
 
 def configuring(commits: Sequence[PastCommit]) -> list[PastCommit]:
@@ -78,7 +82,7 @@ def plan(
     try:
         operations = list(guarded_operations(reverted(copy, chosen, STATUS_COLUMNS), STATUS_COLUMNS))
     except UndoConflict as conflict:
-        raise UndoRefused(_explained(conflict, commits, chosen)) from None
+        raise _refusal(conflict, commits, chosen) from None
     root = copy.tables["NB_Global"]
     is_same_database = [Wait(root.table, by_uuid(uuid), ["name"], [], "!=", timeout_ms=0) for uuid in root.rows]
     comment = Comment(f"{NAME} {' '.join(commit.name for commit in chosen)}")
@@ -122,7 +126,7 @@ def _reused_identifiers(copy: Database, changes: Sequence[Change], chosen: Seque
             )
 
 
-def _explained(conflict: UndoConflict, commits: Sequence[PastCommit], chosen: Sequence[PastCommit]) -> str:
+def _refusal(conflict: UndoConflict, commits: Sequence[PastCommit], chosen: Sequence[PastCommit]) -> UndoRefused:
     row = conflict.change.new or conflict.change.old
     assert row is not None
 
@@ -138,8 +142,7 @@ def _explained(conflict: UndoConflict, commits: Sequence[PastCommit], chosen: Se
         f"{conflict.commit.name}"
     )
     if not others:
-        return fact
+        return UndoRefused(fact)
     together = " ".join(commit.name for commit in (*chosen, *others))
-    return "\n".join(
-        (f"{fact}, by", *(f"  {summary(commit)}" for commit in others), f"To revert that too: {NAME} {together}")
-    )
+    lines = ", by", *(f"  {summary(commit)}" for commit in others), f"To revert that too: {NAME} {together}"
+    return UndoRefused(fact, "\n".join(lines))

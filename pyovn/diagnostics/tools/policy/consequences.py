@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.catalogue.fault import Fault, by_row
+from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import labelled
 from pyovn.core.value import Value
 from pyovn.diagnostics.model.network.words import in_order, place
@@ -98,7 +98,7 @@ def consequences(
         for flow in sorted(some, key=lambda flow: (not flow.is_for_row, flow))
     )
     problems = (
-        tuple(NewProblem(each.text, labelled(each.fix)) for each in by_row(preview.problems() - known))
+        tuple(NewProblem(each.text, labelled(each.fix)) for each in sorted(preview.problems() - known))
         if known is not None
         else ()
     )
