@@ -87,10 +87,6 @@ class Fault(Value, frozen=True):
     is_in_switch: bool = False
     """Whether a host's switch loses probes, for a reason that they do not show."""
 
-    def __lt__(self, other: Fault) -> bool:
-        """The query engine sorts the members of an index, and some checks keep faults in one."""
-        return self.text < other.text
-
     @property
     def text(self) -> str:
         """The sentence after the table and the name of its row."""
