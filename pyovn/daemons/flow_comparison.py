@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from pyovn.controller.ofctrl.installed import Switch
+from pyovn.controller.ofctrl.installed import OpenFlowSession
 from pyovn.core.management import COMPARE_FLOWS, COMPARISON_S, FLOW_DIFFERENCES, CommandError
 from pyovn.daemons.process import DaemonProcess, SwitchSession
 
@@ -21,7 +21,7 @@ class FlowComparer:
     It is a task of the loop, and has a connection to the bridge at `remote()`, only meanwhile.
     """
 
-    def __init__(self, process: DaemonProcess, switch: Switch, remote: Callable[[], str]) -> None:
+    def __init__(self, process: DaemonProcess, switch: OpenFlowSession, remote: Callable[[], str]) -> None:
         self._process = process
         self._switch = switch
         self._remote = remote

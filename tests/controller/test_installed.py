@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.ofctrl.installed import FLOWS_A_TURN, OPTION, Switch
+from pyovn.controller.ofctrl.installed import FLOWS_A_TURN, OPTION, OpenFlowSession
 from pyovn.controller.rule import Rule, resubmit
 from pyovn.openflow.action import DELETE_LEARNED, Clone, Controller, Ct, Group, Learn, Meter, WriteActions
 from pyovn.openflow.connection import channel_pair
@@ -51,7 +51,7 @@ class Bench:
         self.bands = (Band(5),)
         self.has: dict[type, list[object]] = {}
         """The replies that describe the bridge's existing flows, groups and meters, keyed by the type of request."""
-        self.switch = Switch(ours, lambda number: GroupMod(GroupCommand.ADD, number), self.meter)
+        self.switch = OpenFlowSession(ours, lambda number: GroupMod(GroupCommand.ADD, number), self.meter)
 
     def meter(self, number: int) -> MeterMod:
         """The desired definition of a meter."""
@@ -319,7 +319,7 @@ def test_flows_cross_a_stream_once_each_unless_one_is_too_long(monkeypatch, acti
     skipped = []
     far, near = session((OF15,), (OF15,))
     monkeypatch.setattr("pyovn.controller.ofctrl.installed.log_skipped", lambda what, _: skipped.append(what))
-    switch = Switch(near.channel, None, None)
+    switch = OpenFlowSession(near.channel, None, None)
     switch.want(
         [Rule(0, priority, Match(), (resubmit(1),) * (actions if priority == 2 else 1)) for priority in (1, 2, 3)], []
     )

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 
 from pyovn.controller.binding.ports import Binding
 from pyovn.controller.facts import Contested, Fact
-from pyovn.controller.ofctrl.installed import Switch
+from pyovn.controller.ofctrl.installed import OpenFlowSession
 from pyovn.core.machine import NEVER
 from pyovn.logical.hosts import GATEWAY_TYPES
 from pyovn.query import Engine
@@ -23,7 +23,7 @@ MEMORY_S = 10.0
 class Claims:
     """Decides which claims may be written now."""
 
-    def __init__(self, db: Engine, switch: Switch) -> None:
+    def __init__(self, db: Engine, switch: OpenFlowSession) -> None:
         self._db = db
         self._switch = switch
         self._at: dict[str, float] = {}

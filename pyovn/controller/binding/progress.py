@@ -10,7 +10,7 @@ from msgspec import Struct, field
 
 from pyovn.controller.binding.ports import Claim
 from pyovn.controller.facts import SWITCH, Fact, Ready, SwitchAway
-from pyovn.controller.ofctrl.installed import Switch
+from pyovn.controller.ofctrl.installed import OpenFlowSession
 from pyovn.core.machine import NEVER
 from pyovn.query import Engine
 
@@ -27,7 +27,7 @@ class Progress(Struct, eq=False):
     """
 
     db: Engine
-    switch: Switch
+    switch: OpenFlowSession
     wall_ms: Callable[[], int]
     delay_s: float = 0.0
     """Seconds to wait before reporting `nb_cfg`; set by `debug/delay-nb-cfg-report`."""

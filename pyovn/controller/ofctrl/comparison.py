@@ -7,7 +7,7 @@ ovn-controller changes meanwhile are left out.
 from __future__ import annotations
 
 from pyovn.controller.ofctrl.desired import Content, content_of
-from pyovn.controller.ofctrl.installed import Switch
+from pyovn.controller.ofctrl.installed import OpenFlowSession
 from pyovn.controller.rule import RuleKey
 from pyovn.logical.tables import Table
 from pyovn.openflow.channel import Channel
@@ -32,7 +32,7 @@ class Comparison:
     `result` is None until it ends. It then has an `error`, or an entry for each kind of difference that was found.
     """
 
-    def __init__(self, switch: Switch, channel: Channel) -> None:
+    def __init__(self, switch: OpenFlowSession, channel: Channel) -> None:
         self.result: dict[str, object] | None = None
         self._switch = switch
         self._channel = channel

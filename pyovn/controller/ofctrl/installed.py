@@ -1,11 +1,26 @@
 """The OpenFlow session with ovs-vswitchd, which keeps the installed flows equal to the desired ones.
 
-An *update* is one atomic bundle of differences, then the flushes of connections that the old flows admitted, and then a
-barrier. Updates are numbered, and the barrier's reply confirms one. A group or meter is installed with the first flow
-that uses it, and deleted with the last. If the switch refuses a flow, all flows are sent again without that one.
+Packets flow while the tables change, so no packet may see half of a change. And the controller must know when a change
+is in effect, because only then may it report a port as up, or acknowledge `nb_cfg`.
 
-A new session begins with one bundle that adds the missing flows and deletes the obsolete ones (`survey.py`). So a
-restart of ovn-controller or ovs-vswitchd loses no packets. A large bundle is sent over several event loop iterations.
+So changes are sent as *updates*. An update is one atomic bundle of differences, then the flushes of connections that
+the old flows admitted, and then a barrier. Updates are numbered, and the barrier's reply confirms one. For example,
+after update 6, a load balancer gets a new backend, so that its flow needs group 8 instead of group 5:
+
+    session.want([new_flow], [old_flow])
+    session.flush(now)        # a bundle: add group 8, replace the flow, delete group 5; then a barrier
+    number = session.mark()   # 7
+    session.listen(now)       # after the barrier's reply, session.confirmed is 7
+
+A group or meter is installed with the first flow that uses it, and deleted with the last. A large bundle is sent over
+several iterations of the event loop, so that packets are answered in between.
+
+A new session first reads the installed flows (`survey.py`). Its first bundle adds the missing ones and deletes the
+obsolete ones, so a restart of ovn-controller or ovs-vswitchd loses no packets. A bundle fails as a whole, so if the
+switch refuses a flow, all flows are sent again without that one.
+
+Invariant: when `confirmed` has reached a number from `mark`, the switch has had all flows that were desired at that
+call, apart from refused ones. The desired flows must not change while `is_busy`.
 """
 
 from __future__ import annotations
@@ -109,7 +124,7 @@ class _Probe(NamedTuple):
     sent_at: float
 
 
-class Switch:
+class OpenFlowSession:
     """The client side of the integration bridge's OpenFlow session.
 
     `group` and `meter` return the message that defines the group or meter with a given id.

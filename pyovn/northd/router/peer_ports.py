@@ -1,6 +1,14 @@
 """The logical switch ports that connect to a router port.
 
-The code calls such a switch port a `PeerPort` or a `side`.
+A router's NAT addresses and VIPs need flows in the switches beside it, for example to pass ARP requests for them to the
+router. If each such flow read the whole switch port, any change of that port would recompute the flows of all
+addresses. So they read a `PeerPort`, which has only the few fields that they use.
+
+For example, the router r1 has the port r1-web, and the switch web has the port web-r1 with
+`options:router-port=r1-web`. `SIDES(db, r1)` then has one `PeerPort`, with the name web-r1. A second VM on web gives an
+equal value, so none of its readers runs. The code calls such a switch port a `side`.
+
+Invariant: only a link that is complete and enabled has a `PeerPort`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,17 @@
 """A state machine that reads the changes of several databases, and writes the edits that queries derive from them.
 
-It keeps no state besides the databases, so an instance that takes over from another has nothing to write. It writes
-only while it is connected to all of them and holds their locks. An edit that a database refuses is left out, and delays
-no other edit (`writer.py`).
+`ovn-ic` and `ovn-controller-vtep` keep several databases consistent with each other. A program that remembers what it
+has written goes wrong after a restart, or when somebody else changes a row. So an editor remembers nothing: its queries
+compare the rows that should exist with those that do, and yield the differences as edits (`values.py`).
+
+For example, a transit switch `ts1` appears in the interconnection database. A query finds no such logical switch in the
+northbound database, and yields a `New` for it. The editor sends that insert. The new row comes back as a change, the
+query runs again, and yields nothing. If an operator deletes the switch, the same edit appears again.
+
+Invariant: consistent databases give no edits. So an instance that takes over from another has nothing to write.
+
+It writes only while it is connected to all databases and holds their locks. An edit that a database refuses is left
+out, and delays no other edit (`writer.py`).
 """
 
 from __future__ import annotations

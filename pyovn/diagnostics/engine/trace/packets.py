@@ -1,5 +1,16 @@
-"""Simulates the actions that create a new packet from the current one, such as `arp` and `icmp4`, by setting the new
-packet's initial fields.
+"""Simulates the actions that create a new packet from the current one, such as `arp` and `icmp4`.
+
+On a host, such an action sends the packet to ovn-controller, which builds a new one and runs the action's block on it.
+`ovn-trace` has only fields and no frame, so each function here sets the fields that the controller's new packet would
+have. All other fields keep their values, and the block usually changes some more.
+
+For example, a router has no MAC address for a next hop, and its flow is `arp { arp.tpa = reg0; …; output; };`. `_arp`
+turns a copy of the IP packet into an ARP request from the router's MAC address. The block then sets the wanted address.
+
+Some fields share a slot, as in OpenFlow: an ARP opcode is in `NW_PROTO`, and an ICMP type and code are in `TP_SRC` and
+`TP_DST`. So `_icmp4` sets "ports" 3 and 1 for "destination unreachable, host unreachable".
+
+Invariant: the block runs on a copy, so the actions after it still see the original packet.
 """
 
 from __future__ import annotations

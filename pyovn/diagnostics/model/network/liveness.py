@@ -1,8 +1,20 @@
-"""Tells, without writing anything, whether a host is alive. The rows of a dead host stay as they were, so they prove
-nothing alone.
+"""Tells, without writing anything, whether a host is alive.
 
-The signs are the host's session with pyovn's southbound server, the BFD state that other hosts report, and the `nb_cfg`
-and its timestamp that a cloud's heartbeat leaves.
+A host that dies leaves its rows as they were: its ports are still bound and up. So the rows alone would give a *yes*
+for a VM on a dead host. Three signs say more, and each can be missing:
+
+- The session: pyovn's southbound server knows which hosts are connected. A host that is known to have no session is
+  `silent`. Upstream's server does not tell.
+- BFD: pyovn's ovn-controller reports in its own row to which hosts its BFD sessions are down.
+- The heartbeat: a cloud raises `nb_cfg`, and each live host copies it with a timestamp. One that has not is `behind`.
+
+For example, h2 loses its power. h1 then reports that BFD to h2 is down. That alone gives their tunnel the fate
+`PERHAPS_LOST`, because the report may be new, or h1 may have died since, and left it behind. Once the report has lasted
+and h1 is known to be alive, the fate is `LOST`. If h2 is silent too, h1 is a witness of its death, and the tunnels from
+all other hosts to h2 count as lost.
+
+Invariant: a missing sign proves nothing. A host without a session may still forward with its old flows, so it is only
+doubtful. Packets count as lost only by a lasting report that cannot be the leftover of a dead host.
 """
 
 from __future__ import annotations

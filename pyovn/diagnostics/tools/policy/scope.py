@@ -1,8 +1,26 @@
 """Finds the pairs of endpoints whose packets can match a changed flow, without following any packet.
 
-Each term of a flow's match limits the two ends of a matching packet: by its ports, its addresses, and the tenant that
-has the flow. A tenant is a set of datapaths that are linked without a provider switch. Every limit may admit too many
-pairs, but never too few.
+A preview compares the traffic before and after a change. Following all packets between all pairs of a large cloud would
+take far too long, and a change concerns few of them. So this module first narrows the pairs down, from the logical
+flows that were added or removed.
+
+Each term of a flow's match limits the two ends of a matching packet in three ways: by its ports, by its addresses, and
+by the tenant that has the flow. A tenant is a set of switches and routers that are linked without a provider switch,
+which is one with a physical network. Take the endpoints vm1, vm2 and db1, of which only vm1 has 10.0.1.2, and this new
+flow of db1's switch:
+
+    outport == "db1" && ip4.src == 10.0.1.2 && tcp.dst == 5432
+
+The port limits the target to db1, and the address limits the sender to vm1. So only vm1 → db1 is compared, and also
+db1 → vm1 if the flow can see replies. If vm2 has no port security, it could forge that address, so vm2 → db1 is among
+the `forged` pairs.
+
+A set of endpoints is an integer with one bit for each, in which `EVERYBODY` has all bits. With vm1, vm2 and db1 as the
+bits 0, 1 and 2, the pair above is `(0b001, 0b100)`. `Scope` collects such pairs. A `_Side` answers its questions for
+the network before or after the change: a removed flow is judged by the first, and a new one by the second.
+
+Invariant: a limit may admit too many pairs, but never too few. A surplus pair only costs time, while a missing one
+would hide a broken connection. So any network feature that a limit does not understand makes it return everybody.
 """
 
 from __future__ import annotations
@@ -99,7 +117,9 @@ class _SnatTenant(NamedTuple):
     border: Border
     vms: int
     reachable: int
-    """The targets for which a packet from another tenant can count once it has passed the router."""
+    """The endpoints that another tenant's packets can reach through the router without a floating IP: the VMs that
+    SNAT does not hide, or everybody if one of the tenant's VMs may forward such packets.
+    """
     translated: int
     """The VMs whose own addresses are replaced in all packets that leave."""
     is_simple: bool
