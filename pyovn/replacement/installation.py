@@ -46,6 +46,8 @@ class Installation:
         for variable, directory in self.directories.items():
             if not any(map(given.get, overriding(variable))):
                 os.environ[variable] = directory
+            elif variable.endswith("_RUNDIR"):
+                _require_same_daemons(variable, directory)
 
     def files(self, program: str) -> list[InstalledFile]:
         """The installed files of a daemon, or of `schemas`."""
@@ -122,6 +124,13 @@ class Installation:
             "sb": given.get("ovnsb-db") or default_sb_db(os.environ),
         }
         return Node(self._system, os.environ, remotes | self.host.tls_options("ovn-northd"))
+
+
+def _require_same_daemons(variable: str, own: str) -> None:
+    """A variable that is left from a lab would let the checks judge this machine's files by other daemons."""
+    given = os.environ[variable]
+    if os.path.realpath(given) != os.path.realpath(own) and running_in([own]):
+        raise ReplacementError(f"this machine's daemons run in {own}, but {variable} names {given}; use a new shell")
 
 
 def copy_of(node: Node, module: ModuleType, tables: Iterable[type[Table]]) -> Store:

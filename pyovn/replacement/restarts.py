@@ -6,12 +6,15 @@ import os
 import sys
 from collections.abc import Iterator
 
+from pyovn.catalogue.fix import line_of
 from pyovn.diagnostics.tools.doctor.replaced import SCHEMAS
+from pyovn.diagnostics.tools.doctor.services import ovs_ctl
 from pyovn.replacement.files import State
 from pyovn.replacement.installation import Installation
 from pyovn.replacement.processes import Running
 
-_OWN_OPTIONS = "  # add the options with which it was started"
+_OWN_OPTIONS = "add the options with which it was started"
+_OTHER_HALF = {"ovs-vswitchd": "--no-ovsdb-server", "ovsdb-server": "--no-ovs-vswitchd"}
 _SERVERS = {
     "ovnsb_relay_db": "sb_relay",
     "ovnnb_db": "nb",
@@ -49,24 +52,29 @@ def _script(installation: Installation, project: str, name: str) -> str:
 
 def _command(installation: Installation, process: Running) -> str:
     ovn_ctl = _script(installation, "ovn", "ovn-ctl")
-    ovs_ctl = _script(installation, "openvswitch", "ovs-ctl")
     if _leaves_own_datapath(installation, process):
         # Otherwise the eBPF programs would go on forwarding beside upstream's switch, and ignore its flows.
-        by_script = f"{ovs_ctl} restart --no-ovsdb-server{_OWN_OPTIONS}"
-        restart = f"systemctl restart {process.unit}" if process.unit else by_script
+        restart = f"systemctl restart {process.unit}" if process.unit else _with_ovs_ctl(installation, "ovs-vswitchd")
         return f"ovs-appctl -t ovs-vswitchd exit --cleanup && {restart}"
     if process.unit:
         return _with_systemd(process, ovn_ctl)
+    if process.instance in _OTHER_HALF:
+        return _with_ovs_ctl(installation, process.instance)
     commands = {
         "ovn-controller": f"{ovn_ctl} restart_controller",
         "ovn-northd": f"{ovn_ctl} restart_northd --ovn-manage-ovsdb=no",
-        "ovs-vswitchd": f"{ovs_ctl} restart --no-ovsdb-server",
-        "ovsdb-server": f"{ovs_ctl} restart --no-ovs-vswitchd",
         **{instance: f"{ovn_ctl} restart_{short}_ovsdb" for instance, short in _SERVERS.items()},
     }
     if process.instance in commands:
-        return commands[process.instance] + _OWN_OPTIONS
+        return f"{commands[process.instance]}  # {_OWN_OPTIONS}"
     return f"# restart {process.instance} in the way that it was started"
+
+
+def _with_ovs_ctl(installation: Installation, daemon: str) -> str:
+    script = _script(installation, "openvswitch", "ovs-ctl")
+    restart = ovs_ctl(installation.host, "restart", _OTHER_HALF[daemon], script=script)
+    advice = "; ".join(filter(None, (restart.details.advice, _OWN_OPTIONS)))
+    return line_of(restart.but(advice=advice))
 
 
 def _leaves_own_datapath(installation: Installation, process: Running) -> bool:

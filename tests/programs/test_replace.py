@@ -3,6 +3,7 @@
 import fcntl
 import json
 import os
+import shlex
 import subprocess
 import sys
 from itertools import count
@@ -17,6 +18,9 @@ from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.ovsdb.storage.log import encode
 from pyovn.programs.subcommands import replace as commands
 from pyovn.replacement.files import InstalledFile, State
+from pyovn.replacement.installation import Installation
+from pyovn.replacement.processes import Running
+from pyovn.replacement.restarts import restart_commands
 from pyovn.schemas import schema_of_file
 
 BIN = Path(sys.executable).parent
@@ -105,6 +109,34 @@ def test_bad_input_gets_one_line(prefix, pyovn, words):
     before = files_in(prefix)
     assert pyovn(f"replace ovn-controller {words}", 2).count("\n") == 1
     assert files_in(prefix) == before
+
+
+@pytest.fixture
+def running_server(prefix):
+    """A process that holds the pid file of the installation's ovsdb-server."""
+    (prefix / "run").mkdir()
+    hold = "import sys; from pyovn.runtime.process.pidfile import *; make_pidfile(sys.argv[1]); print(); input()"
+    command = [sys.executable, "-uc", hold, prefix / "run/ovsdb-server.pid"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        process.stdout.readline()
+        yield
+        process.kill()
+
+
+@pytest.mark.parametrize("variable", ["OVS_RUNDIR", "OVN_RUNDIR"])
+def test_variable_that_hides_the_running_daemons_stops_the_command(prefix, pyovn, running_server, variable):
+    before = files_in(prefix)
+    os.environ[variable] = "/nonexistent"
+    assert f"but {variable} names /nonexistent" in pyovn("replace ovs-vswitchd", 2)
+    assert files_in(prefix) == before
+
+
+@pytest.mark.parametrize("daemon", ["ovsdb-server", "ovs-vswitchd"])
+def test_restart_with_ovs_ctl_keeps_the_chassis_name(prefix, monkeypatch, daemon):
+    monkeypatch.setattr(Node, "settings", {"system-id": "host 1"})
+    process = Running(daemon, daemon, [], "", unit="")
+    (command,) = restart_commands(Installation([str(prefix)], 1), [process])
+    assert "--system-id=host 1" in shlex.split(command, comments=True)
 
 
 def test_second_command_is_refused(prefix, pyovn, request):

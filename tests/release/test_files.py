@@ -198,9 +198,16 @@ def test_bundle_ignores_the_variables_of_python(run, tmp_path):
     programs = install(run, tmp_path, file(BUNDLE))
     (tmp_path / "json.py").write_text("raise SystemExit(9)")
     env = {"PYTHONHOME": "/none", "PYTHONPATH": str(tmp_path), "PYTHONMALLOC": "none", "PYTHONIOENCODING": "none"}
+    env["PYTHONEXECUTABLE"] = "/none"
     assert explains_a_drop(run, tmp_path / "pyovn/bin/pyovn", **env)
     for program in programs.glob("[ov]*"):
         assert run(program, "--help", **env)
+
+    original = tmp_path / "upstream/bin/ovn-controller"
+    original.parent.mkdir(parents=True)
+    original.write_text("#!/bin/sh\n")
+    original.chmod(0o755)
+    assert "replaced" in run(programs / "pyovn", "replace", f"--prefix={tmp_path}/upstream", "ovn-controller", **env)
 
 
 def test_bundle_has_every_library_that_pyovn_imports(run, tmp_path):

@@ -37,14 +37,14 @@ def restart(daemon: str, **settings: str) -> Fix:
 
 
 def restart_switch(node: Node) -> Fix:
-    return _ovs_ctl(node, "restart")
+    return ovs_ctl(node, "restart")
 
 
 def start_switch(node: Node) -> Fix:
-    return _ovs_ctl(node, "start")
+    return ovs_ctl(node, "start")
 
 
-def _ovs_ctl(node: Node, verb: str) -> Fix:
+def ovs_ctl(node: Node, verb: str, *options: str, script: str = "ovs-ctl") -> Fix:
     """Without `--system-id`, upstream's `ovs-ctl` erases the chassis name, which takes the host off the network."""
     try:
         # Despite its name, `random` takes the name from system-id.conf if that file exists.
@@ -53,7 +53,7 @@ def _ovs_ctl(node: Node, verb: str) -> Fix:
     except CannotCheck:
         name = Blank("CHASSIS")
         advice = "CHASSIS is this host's chassis name in `ovn-sbctl show`"
-    return command("ovs-ctl", verb, _SYSTEM_ID + name, advice=advice, need=_KeepOptions(""))
+    return command(script, verb, *options, _SYSTEM_ID + name, advice=advice, need=_KeepOptions(""))
 
 
 def with_its_options(subcommand: str, *options: str, advice: str = "") -> Fix:
