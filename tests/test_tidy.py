@@ -22,7 +22,7 @@ MAX_POSITIONAL = 5
 MAX_FOLDERS = 4
 
 LAYERS = (
-    ("core",), ("packet", "ebpf"), ("vswitch.datapath.ebpf.program",), ("ovsdb",), ("runtime",), ("schemas",),
+    ("core", "samples"), ("packet", "ebpf"), ("vswitch.datapath.ebpf.program",), ("ovsdb",), ("runtime",), ("schemas",),
     ("query",), ("query.edits",), ("openflow",), ("logical",), ("catalogue",),
     ("northd", "controller", "vswitch", "vswitch.ipsec", "interconnect", "vtep", "diagnostics.model.database"),
     ("diagnostics.model.network",), ("diagnostics.model.clouds",), ("diagnostics.model.endpoints",),
@@ -91,6 +91,7 @@ USES_OF_THE_SYSTEM = {
     "pyovn/ebpf/language.py": "ctypes, for the layout of structures",
     "pyovn/lab/lab_file.py": "reads and writes the files that `load` and `save` are given",
     "pyovn/lab/network.py": "the path of the package's tutorials",
+    "pyovn/samples/__init__.py": "the paths of the package's own databases",
     "pyovn/lab/topology_file.py": "reads the file that `load` is given",
     "pyovn/diagnostics/tools/map/files.py": "reads the package's own page",
     "pyovn/ovsdb/manual.py": "reads the package's own docstrings",

@@ -1,4 +1,4 @@
-"""Topology files: a network's hosts, switches, routers, VMs and cables. docs/reference/topologies.md lists the keys."""
+"""Topology files: a network's hosts, switches, routers, VMs and cables. docs/reference/lab.md lists the keys."""
 
 from __future__ import annotations
 

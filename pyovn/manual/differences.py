@@ -1,4 +1,4 @@
-"""Generates pyovn-differences(7). docs/reference/differences.md and docs/reference/limits.md have the common cases."""
+"""Generates pyovn-differences(7). docs/reference/limits.md has the common cases."""
 
 from __future__ import annotations
 

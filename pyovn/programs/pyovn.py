@@ -70,6 +70,7 @@ COMMANDS = {
         "print or serve the Prometheus metrics of this host or central node",
     ),
     "graph": ("pyovn.programs.subcommands.graph:main", "draw the logical network and the hosts as text or SVG"),
+    "sample": ("pyovn.programs.subcommands.sample:main", "print the directory of a sample cloud, to pass as --nb"),
     "replace": (
         "pyovn.programs.subcommands.replace:replace",
         "put pyovn's daemon in the place of upstream's, or check whether that is safe",

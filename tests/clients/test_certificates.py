@@ -52,7 +52,7 @@ def test_the_northbound_database_follows_revocations_and_lists_expiring_certific
         run(hosts, "host2", f"printf %s {short} >/etc/ovn/host-cert.pem")
         eventually(lambda: "host-cert.pem expires at" in run(hosts, "host1", "ovn-nbctl problems || true"))
         assert "host-cert.pem expires at" in run(hosts, "host2", "ovn-ctl status_controller")
-        follow(hosts, blocks("docs/guides/certificates.md", "Renew certificates"))
+        follow(hosts, blocks(TLS, "Renew certificates"))
         eventually(lambda: "expires" not in run(hosts, "host1", "ovn-nbctl problems || true"))
 
         run(hosts, "host1", "ovn-ctl remove-host host2")
@@ -74,7 +74,7 @@ def test_a_new_ca_excludes_a_host_from_the_upstream_server():
         assert "ignores revocations" in run(hosts, "host1", "ovn-ctl remove-host compute2 2>&1")
         eventually(lambda: chassis(hosts) == ["compute1", "compute2"])
 
-        (block,) = blocks("docs/guides/tls-cluster.md", "Excluding a host from the upstream server")
+        (block,) = blocks("docs/guides/clusters.md", "Excluding a host from the upstream server")
         token = run(hosts, "host1", f"exec 2>/dev/null; {block}")
         run(hosts, "host1", f"ovn-ctl restart_sb_ovsdb {options}")
         run(hosts, "host2", f"ovn-ctl join {token}")

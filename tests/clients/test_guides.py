@@ -27,7 +27,6 @@ INSTALL = "docs/guides/install.md"
 BACKUP = "docs/guides/backup.md"
 UPGRADE = "docs/guides/upgrade.md"
 MIGRATE = "docs/guides/migrate-package.md"
-UNINSTALL = "docs/guides/uninstall.md"
 SOURCES = ("pyovn", "launchers", "debian", "tools", "setup.py", "pyproject.toml", "README.md", "LICENSE", "NOTICE")
 COMPILATION_S = 1800
 SWITCH = "ovn-nbctl get Logical_Switch sw0 _uuid"
@@ -83,12 +82,12 @@ def back_up_and_restore(machine):
 def upgrade(machine, installation):
     before = set(machine.sh(PROCESSES).split())
     follow(machine, UPGRADE, installation)
-    play(lambda step: machine.sh(step.command), UPGRADE, "Check the result")
+    play(lambda step: machine.sh(step.command), UPGRADE, "Check the daemons")
     assert not (before | {"0"}) & set(machine.sh(PROCESSES).split())
 
 
-def uninstall(machine, installation):
-    follow(machine, UNINSTALL, installation, "Delete the data")
+def uninstall(machine, heading):
+    follow(machine, UPGRADE, heading, "Delete the data")
     left = (
         "pgrep -l '^ov[ns]'; type -p ovn-ctl; ls -A /sys/class/net | grep -E '^(br-|ovs)'; "
         "find /etc/systemd -name 'ov[ns]*'"
@@ -111,7 +110,7 @@ def test_guide_for_the_debian_package_works(checkout):
     checkout.until(
         "ovs-ctl status-ovs-ipsec && ovn-nbctl --wait=hv --timeout=5 sync && ! ovn-nbctl problems | grep -i encrypted"
     )
-    uninstall(checkout, "Debian package")
+    uninstall(checkout, "Remove the Debian package")
 
 
 def test_guide_for_pipx_works(checkout):
@@ -127,7 +126,7 @@ def test_guide_for_pipx_works(checkout):
     )
     back_up_and_restore(checkout)
     upgrade(checkout, "pipx or uv")
-    uninstall(checkout, "pipx or uv")
+    uninstall(checkout, "Remove an installation of pipx or uv")
 
 
 def test_command_of_the_guide_for_pipx_compiles_the_modules(checkout, tmp_path):

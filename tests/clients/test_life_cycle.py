@@ -29,7 +29,6 @@ TLS = "docs/guides/tls.md"
 REPLACE = "docs/guides/replace-host.md"
 BACKUP = "docs/guides/backup.md"
 UPGRADE = "docs/guides/upgrade.md"
-UNINSTALL = "docs/guides/uninstall.md"
 INSTALL = "apt-get install ./dist/pyovn_*.deb"
 CHASSIS = "ovn-sbctl --bare --columns=hostname list Chassis | sort | xargs"
 CONNECTIONS = "grep -c 'ssl:.*: connected' /var/log/ovn/ovn-controller.log"
@@ -110,7 +109,7 @@ def upgrade(site):
         site.provide(name, site.package)
         site.follow(UPGRADE, "Debian package", on=name)
         assert __version__ in site[name].sh("ovn-appctl -t ovn-controller version")
-    play(lambda step: site[step.host].sh(step.command), UPGRADE, "Check the result")
+    play(lambda step: site[step.host].sh(step.command), UPGRADE, "Check the daemons")
     # The upgrade must also have replaced the old invitation server, whose command line was `ovn-ctl invite`.
     assert site["host1"].run("pgrep -f 'ovn-ctl [i]nvite'").stdout == ""
 
@@ -151,7 +150,7 @@ def renew_certificates(site):
     before = {serial for machine in site.machines.values() for serial in machine.sh(SERIALS).split()}
     connections = int(site["host2"].sh(CONNECTIONS))
     with no_loss(site):
-        site.follow("docs/guides/certificates.md", "Renew certificates")
+        site.follow(TLS, "Renew certificates")
         site["host3"].sh("ovn-ctl renew-host")
         site["host2"].until(f"test $({CONNECTIONS}) -gt {connections}")
         site["host1"].sh("ovn-nbctl --wait=hv sync")
@@ -202,7 +201,7 @@ def uninstall(site):
         )
     site["host2"].sh("systemctl stop ovn-host ovn-controller openvswitch-switch ovs-vswitchd ovsdb-server")
     for number, name in enumerate(reversed(site.machines), 2):
-        site.follow(UNINSTALL, "Debian package", "Delete the data", on=name)
+        site.follow(UPGRADE, "Remove the Debian package", "Delete the data", on=name)
         site.forget(name)
         assert site[name].sh(KERNEL) == site.untouched
         assert site[name].run("pgrep -af 'ov[ns]-'").stdout == ""

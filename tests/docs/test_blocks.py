@@ -6,18 +6,13 @@ from tests.docs.pages import PAGES, ROOT, sections
 
 RUN_WHOLE = {
     "docs/guides/acls.md": "tests/docs/test_network_guides.py",
-    "docs/guides/diagnose.md": "tests/docs/test_cloud_guides.py",
     "docs/guides/cloud-copy.md": "tests/docs/test_cloud_guides.py",
-    "docs/guides/kubernetes.md": "tests/docs/test_cloud_guides.py",
     "docs/guides/history.md": "tests/docs/test_examples.py",
-    "docs/guides/certificates.md": "tests/integration/test_guides.py",
     "docs/guides/dhcp-dns.md": "tests/integration/test_guides.py",
     "docs/tutorials/lab.md": "tests/lab/test_docs.py",
     "docs/guides/testing.md": "tests/lab/test_testing_guide.py",
     "docs/guides/high-availability.md": "tests/integration/test_clusters_page.py",
-    "docs/guides/firewall.md": "tests/integration/test_guides.py",
     "docs/guides/provider-network.md": "tests/integration/test_guides.py",
-    "docs/guides/troubleshooting.md": "tests/docs/test_examples.py",
 }
 """For each page that one test file runs completely, that file. For other pages, the tests name the headings whose
 blocks they run.
@@ -27,6 +22,7 @@ BY_HEADING = (
     "tests/docs/test_network_guides.py",
     "tests/docs/test_cloud_guides.py",
     "tests/diagnostics/probe/test_page.py",
+    "tests/diagnostics/zones/test_archives.py",
     "tests/lab/test_docs.py",
     "tests/integration/test_clusters_page.py",
     "tests/clouds/test_frr.py",

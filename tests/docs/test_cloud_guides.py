@@ -10,9 +10,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from pyovn.samples import SAMPLES
 from tests.clouds.openstack import services
 from tests.clouds.ovn import CENTRAL
-from tests.diagnostics.clouds.test_recorded_probes import RECORDINGS
 from tests.docs.pages import blocks
 from tests.docs.reader import Reader
 from tests.docs.steps import play
@@ -23,8 +23,8 @@ pytestmark = pytest.mark.long
 OPENSTACK = "docs/guides/openstack.md"
 KUBERNETES = "docs/guides/kubernetes.md"
 NEUTRON = "docs/guides/neutron.md"
-NEUTRON_DATABASES = RECORDINGS / "openstack/databases/14"
-NODES_DATABASES = RECORDINGS / "kubernetes/databases/27"
+NEUTRON_DATABASES = SAMPLES["openstack"]
+NODES_DATABASES = SAMPLES["kubernetes"]
 H1 = "h1.cloud.test"
 H3 = "h3.cloud.test"
 DB1 = "bca06973-b3b6-4be4-b2fe-8eda8e12e3d0"
@@ -87,7 +87,7 @@ def test_each_fault_of_the_openstack_guide_is_found_and_repaired(reader):
 
 
 def test_pages_about_the_healthy_openstack_show_real_output(reader):
-    play(reader, "docs/guides/diagnose.md")
+    play(reader, "docs/guides/diagnose.md", "Take a copy", "Look around", "Ask a first question")
     play(reader, "docs/reference/clouds.md")
     play(reader, NEUTRON, "Check the result")
 
@@ -116,8 +116,18 @@ def test_pages_about_kubernetes_show_real_output(tmp_path):
     net.find("shop/client-n1")
     net.stop("n1", "ovn-controller")
     reader = Reader(net, tmp_path)
-    play(reader, KUBERNETES)
-    play(reader, "docs/reference/zones.md", "A path through two zones", "When a zone is missing")
+    play(
+        reader,
+        KUBERNETES,
+        "A pod gets no address",
+        "A pod reaches no metadata or DNS server",
+        "A Service does not answer",
+        "A port is blocked",
+        "Large packets hang",
+        "Everything on one node fails",
+        "Check the result",
+    )
+    play(reader, "docs/reference/database-files.md", "A path through two zones", "When a zone is missing")
 
 
 def settings_in(text):

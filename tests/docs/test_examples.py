@@ -44,10 +44,7 @@ def test_readme_diagnosis_commands_work_and_leave_the_northbound_unchanged(net):
     "page",
     [
         "docs/concepts/ovn.md",
-        "docs/guides/troubleshooting.md",
-        "docs/reference/answers.md",
         "docs/reference/check.md",
-        "docs/reference/database-files.md",
         "docs/reference/doctor.md",
         "docs/reference/outside.md",
         "docs/reference/preview.md",
@@ -57,6 +54,17 @@ def test_readme_diagnosis_commands_work_and_leave_the_northbound_unchanged(net):
 )
 def test_page_shows_real_output(net, tmp_path, page):
     play(Reader(net, tmp_path), page)
+
+
+@pytest.mark.parametrize(
+    ("page", "headings"),
+    [
+        ("docs/guides/diagnose.md", ["Trace a packet", "Check the result"]),
+        ("docs/reference/database-files.md", ["Files from different moments"]),
+    ],
+)
+def test_sections_about_the_example_network_show_real_output(net, tmp_path, page, headings):
+    play(Reader(net, tmp_path), page, *headings)
 
 
 def test_undo_that_the_history_guide_finds_restores_the_connection(net, tmp_path):

@@ -32,7 +32,9 @@ def test_links_lead_to_existing_files_and_headings(page):
 
 def test_the_index_lists_every_page():
     index = DOCS / "README.md"
-    assert set(DOCS.rglob("*.md")) - {file for file, _ in links(index)} == {index}
+    for_contributors = {DOCS / "ARCHITECTURE.md", *DOCS.glob("internals/*.md")}
+    assert set(DOCS.rglob("*.md")) - {index, *(file for file, _ in links(index))} == for_contributors
+    assert for_contributors <= {file for file, _ in links(DOCS / "CONTRIBUTING.md")}
 
 
 def test_pages_that_the_code_names_exist():

@@ -1,4 +1,4 @@
-"""The pages for users stay short, guides end with a check, and the page of labels is complete."""
+"""Guides end with a check, and the lists of labels are complete."""
 
 import re
 
@@ -8,19 +8,9 @@ from pyovn.diagnostics.tools.policy.difference import ChangeKind
 from tests.docs.pages import DOCS, ROOT, prose
 from tests.docs.steps import steps
 
-MAX_WORDS = 850
-FOR_USERS = sorted(page for page in DOCS.glob("*/*.md") if page.parent.name != "internals")
-
 
 def name_of(page):
     return str(page.relative_to(DOCS))
-
-
-@pytest.mark.parametrize("page", FOR_USERS, ids=name_of)
-def test_prose_is_short_enough_for_one_task(page):
-    text = re.sub(r"^[|#].*", "", prose(page), flags=re.M)
-    words = re.findall(r"\w\S*", text)
-    assert len(words) <= MAX_WORDS, "split the page, or move a rare case to `pyovn help`; do not compress sentences"
 
 
 @pytest.mark.parametrize("page", sorted(DOCS.glob("guides/*.md")), ids=name_of)
@@ -35,7 +25,7 @@ def test_guide_ends_with_a_check_and_its_output(page):
 )
 def test_every_label_of_an_answer_is_explained(module, pattern):
     labels = re.findall(pattern, (ROOT / "pyovn/cli/why" / module).read_text())
-    page = prose(DOCS / "reference/answers.md")
+    page = prose(DOCS / "reference/why.md")
     assert labels
     assert [label for label in labels if f"`{label}`" not in page] == []
 

@@ -74,7 +74,7 @@ def test_commands_of_the_clusters_guide_succeed_and_raise_no_alarm(tmp_path):
         upgraded = follow(net, PAGE, "Upgrading a cluster")
         for name in MACHINES:
             eventually(lambda name=name: not alarms(net, name))
-        status = follow(net, PAGE, "Check the result")
+        status = follow(net, PAGE, "Check the members")
     assert {"vm1", "vm2", "vm3"} <= set(created.split())
     assert "Converting the cluster's OVN_Northbound" in upgraded
     assert upgraded.split()[-1] == schema_of(nb).version

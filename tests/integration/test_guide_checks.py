@@ -35,7 +35,7 @@ def test_checks_show_real_output():
     with machines("host1", "host2") as hosts:
         run(hosts, "host1", "ovn-ctl start_northd; ovn-ctl join --encap-ip=192.0.2.1; ovn-nbctl --wait=hv ls-add sw0")
         play(on(hosts), "docs/guides/backup.md", CHECK)
-        play(on(hosts), "docs/guides/upgrade.md", CHECK)
+        play(on(hosts), "docs/guides/upgrade.md", "Check the daemons")
         play(on(hosts), "docs/guides/migrate-package.md", CHECK)
         play(on(hosts), "docs/guides/monitoring.md", CHECK)
 
@@ -53,7 +53,7 @@ def test_checks_show_real_output():
 
         run(hosts, "host1", "ovn-ctl stop_controller; ovs-appctl exit --cleanup")
         run(hosts, "host1", "while ovs-ctl status; do sleep 0.1; done")
-        play(lambda step: hosts.sh(step.host, step.command).err, "docs/guides/uninstall.md", CHECK)
+        play(lambda step: hosts.sh(step.host, step.command).err, "docs/guides/upgrade.md", CHECK)
 
 
 def test_neutron_guide_registers_a_gateway_with_its_physical_network():

@@ -11,7 +11,6 @@ from tests.waiting import PATIENCE_S, eventually
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 TLS = "docs/guides/tls.md"
-CERTIFICATES = "docs/guides/certificates.md"
 DHCP = "docs/guides/dhcp-dns.md"
 REPLACE = "docs/guides/replace-host.md"
 CHASSIS = "ovn-sbctl --bare --columns=_uuid,name find Chassis hostname=host2"
@@ -39,14 +38,13 @@ def test_guides_for_provider_network_firewall_tls_and_host_replacement_work_in_s
         play(on(hosts), "docs/guides/provider-network.md")
 
         eventually(lambda: is_open(hosts, "198.51.100.9"))
-        play(on(hosts), "docs/guides/firewall.md")
+        play(on(hosts), "docs/reference/trust-model.md")
         assert not is_open(hosts, "198.51.100.9")
         eventually(lambda: is_open(hosts, "192.0.2.4"))
 
         chassis = run(hosts, "host1", CHASSIS)
         follow(hosts, blocks(TLS, "Invite a host", "Close the unencrypted port"))
-        play(on(hosts), TLS, "Check the result")
-        play(on(hosts), CERTIFICATES)
+        play(on(hosts), TLS, "Check the connection", "Renew certificates", "Check the result")
         assert (
             run(hosts, "host1", "ovn-nbctl --wait=hv sync; ovn-sbctl --bare --columns=target list Connection")
             == "pssl:6652:192.0.2.1\n"

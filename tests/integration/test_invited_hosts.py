@@ -184,7 +184,7 @@ def test_doctor_and_metrics_report_a_cluster_without_a_majority(cluster):
 
 
 def test_northd_reaches_a_cluster_with_tls_as_the_guide_describes(cluster):
-    page = "docs/guides/tls-cluster.md"
+    page = "docs/guides/clusters.md"
     heading = "ovn-northd in a cluster"
     folder = ("/etc/ovn", "$OVN_SYSCONFDIR/ovn")
     (commands,) = blocks(page, heading)

@@ -30,14 +30,14 @@ def test_example_of_a_vm_on_a_port_matches_the_output(tmp_path):
 
 
 def test_topology_examples_load(capsys):
-    (toml,) = blocks("docs/reference/topologies.md", language="toml")
-    (yaml,) = blocks("docs/reference/topologies.md", language="yaml")
+    (toml,) = blocks("docs/reference/lab.md", language="toml")
+    (yaml,) = blocks("docs/reference/lab.md", language="yaml")
     assert (main(["--example"]), capsys.readouterr().out) == (0, toml)
     assert "time=20." in load(yaml).vms["vm1"].ping("10.0.1.50").text
 
 
 def test_example_page_of_the_lab_reference_runs_as_written(tmp_path, capsys):
-    (page,) = blocks("docs/reference/lab-pages.md", language="markdown")
+    (page,) = blocks("docs/reference/lab.md", language="markdown")
     (tmp_path / "page.md").write_text(page)
     assert main([str(tmp_path / "page.md")]) == 0
     assert "3 commands on 2 hosts, all as written" in capsys.readouterr().out

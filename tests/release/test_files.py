@@ -168,7 +168,7 @@ def test_one_file_needs_no_installed_library_and_unpacks_itself_once(run, tmp_pa
 
 def test_one_file_has_msgspec_for_each_python_that_the_manual_names():
     first, last = re.search(
-        r"as one file .* Python 3\.(\d+) to 3\.(\d+)", (ROOT / "docs/reference/requirements.md").read_text()
+        r"as one file .* Python 3\.(\d+) to 3\.(\d+)", (ROOT / "docs/guides/install.md").read_text()
     ).groups()
     with zipfile.ZipFile(file("*.pyz")) as archive:
         found = re.findall(r"^3\.(\d+)/msgspec/_core\.cpython-3\1-", "\n".join(archive.namelist()), re.M)

@@ -1,4 +1,4 @@
 """Runs the test suites of Open vSwitch and OVN with pyovn's programs.
 
-`docs/internals/upstream-tests.md` describes the command.
+`docs/internals/clouds.md` describes the command.
 """

@@ -106,7 +106,7 @@ class Cluster:
 
     def collect_into(self, directory):
         """Run the manual's commands that collect the databases of all nodes. Returns the directory that they make."""
-        (script,) = blocks("docs/reference/zones.md", "Collecting from Kubernetes")
+        (script,) = blocks("docs/guides/kubernetes.md", "Collect the databases")
         zones = Path(directory, "zones")
 
         def are_whole():

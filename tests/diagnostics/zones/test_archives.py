@@ -281,7 +281,7 @@ def test_commands_of_the_manual_collect_the_databases_of_all_nodes(tmp_path, cap
     (tmp_path / "kubectl").write_text(KUBECTL)
     (tmp_path / "kubectl").chmod(0o755)
     recorded = Path(__file__).parents[1] / "clouds/recordings/kubernetes/databases/19"
-    (script,) = blocks("docs/reference/zones.md", "Collecting from Kubernetes")
+    (script,) = blocks("docs/guides/kubernetes.md", "Collect the databases")
     environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}", "RECORDED": str(recorded)}
     subprocess.run(["sh", "-ec", script], cwd=tmp_path, env=environment, check=True, timeout=60)
     status, text = run(capsys, f"why --nb={tmp_path}/zones shop/client-n1 shop/web-n2 tcp/80")
