@@ -55,6 +55,7 @@ def test_problems_prints_json_and_fails_on_errors_only_on_request() -> None:
         "fix": "ovn-nbctl lsp-set-type unused ''",
         "guesses": [],
         "blanks": [],
+        "run_on": "",
     }
     for command in ("ovn-nbctl {} problems", "pyovn problems {}"):
         report = json.loads(lab.must("node1", command.format("--json")))
@@ -70,7 +71,7 @@ def test_problems_that_fails_commits_nothing_and_says_that_it_has_not_examined_t
     failed = bench.run("ovn-nbctl", "ls-add", "sw0", "--", "--json", "--fail-on-error", "problems")
     report = json.loads(failed.out)
     assert (failed.status, report["hosts_examined"]) == (1, False)
-    unknown = {"table": None, "row": None, "uuid": None, "fix": None, "guesses": [], "blanks": []}
+    unknown = {"table": None, "row": None, "uuid": None, "fix": None, "guesses": [], "blanks": [], "run_on": ""}
     assert report["problems"] == [{"severity": "error", "text": "refused", **unknown}]
     assert bench.run("ovn-nbctl", "ls-list").out == ""
     assert bench.run("ovn-nbctl", "--json", "show").err.startswith(

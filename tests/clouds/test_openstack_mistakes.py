@@ -93,7 +93,11 @@ def has_metadata(instance):
 def test_healthy_cloud_raises_no_alarm(site, cloud, shop, operator):
     site.reaches(site.outside, shop.public.address, "tcp/22")
     operator.ask(
-        f"{shop.app.neutron['device_id']} {shop.web.tap} tcp/22", "lets app reach web", shop.ssh.id, shop.base.id, status=0
+        f"{shop.app.neutron['device_id']} {shop.web.tap} tcp/22",
+        "lets app reach web",
+        shop.ssh.id,
+        shop.base.id,
+        status=0,
     )
     operator.ask(f"internet {shop.public.id} tcp/22", "floating IP", status=0)
     for service in ("dhcp", "dns", "metadata"):

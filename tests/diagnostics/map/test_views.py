@@ -154,7 +154,8 @@ def test_answer_has_the_labels_of_pyovn_why():
     result = Answer("a", "b", "icmp", "a reaches b: twice", depends=("rule 1", "fix: rule 2"), notes=("a\nb",))
     sections = dict(json.loads(View(Databases().nb, None).answer(result, answer_sections(result)))["sections"])
     assert sections.pop("scope")
-    assert sections == {"yes": [result.sentence], "depends": ["rule 1", "fix: rule 2"], "note": ["a\\nb"]}
+    claim = f"according to the configuration, {result.sentence}"
+    assert sections == {"yes": [claim], "depends": ["rule 1", "fix: rule 2"], "note": ["a\\nb"]}
 
 
 def test_search_result_links_to_a_view_that_contains_the_matching_port(cluster):
