@@ -5,14 +5,14 @@ This module keeps all of them, and decides which content the switch gets:
 
 - Equal flows are counted, so the flow stays until its last user is gone.
 - The parts of conjunctive matches are merged into one flow with all their `conjunction` actions.
-- Of other flows, the first one wins. The rest wait behind it.
+- An ordinary flow wins over such parts. Of several, the first one wins, and the rest wait behind it.
 
 For example, vm1 has the address 10.0.0.2, and a new port vm2 gets it too. Both want the flow that answers ARP for it,
 each with its own MAC address. vm1's flow stays, so the mistake does not cut off a running VM. When vm1 is deleted,
 vm2's flow takes its place, although no query of vm2 has run.
 
 Invariant: `changed` has the content that each key had at the last `take_changed`, however often it has changed since.
-So a flow that is removed and added again between two updates causes no message.
+So a flow that is removed and added again between two updates causes no message. `changed` is None until the first call.
 """
 
 from __future__ import annotations

@@ -12,15 +12,15 @@ after update 6, a load balancer gets a new backend, so that its flow needs group
     number = session.mark()   # 7
     session.listen(now)       # after the barrier's reply, session.confirmed is 7
 
-A group or meter is installed with the first flow that uses it, and deleted with the last. A large bundle is sent over
-several iterations of the event loop, so that packets are answered in between.
+A group or meter is installed with the first flow that uses it, and deleted with the last. Meters are sent outside the
+bundle. A large bundle is sent over several iterations of the event loop, so that packets are answered in between.
 
 A new session first reads the installed flows (`survey.py`). Its first bundle adds the missing ones and deletes the
-obsolete ones, so a restart of ovn-controller or ovs-vswitchd loses no packets. A bundle fails as a whole, so if the
-switch refuses a flow, all flows are sent again without that one.
+obsolete ones, so a restart of ovn-controller loses no packets. If they cannot be read, it replaces them all. A bundle
+fails as a whole, so if the switch refuses a flow, all flows are sent again without that one.
 
-Invariant: when `confirmed` has reached a number from `mark`, the switch has had all flows that were desired at that
-call, apart from refused ones. The desired flows must not change while `is_busy`.
+Invariant: when `confirmed` has reached a number from `mark`, the switch has had all flows that were desired at the last
+`flush` before that call, apart from refused ones. The desired flows must not change while `is_busy`.
 """
 
 from __future__ import annotations
@@ -273,7 +273,7 @@ class OpenFlowSession:
         return unused
 
     def mark(self) -> int:
-        """The number of the flow update that will include all flows wanted now.
+        """The number of the flow update that will include all flows wanted now. Call it after `flush`.
 
         They are installed once `confirmed` reaches this number.
         """

@@ -5,10 +5,11 @@ router. If each such flow read the whole switch port, any change of that port wo
 addresses. So they read a `PeerPort`, which has only the few fields that they use.
 
 For example, the router r1 has the port r1-web, and the switch web has the port web-r1 with
-`options:router-port=r1-web`. `SIDES(db, r1)` then has one `PeerPort`, with the name web-r1. A second VM on web gives an
-equal value, so none of its readers runs. The code calls such a switch port a `side`.
+`options:router-port=r1-web`. `SIDES(db, r1)` then has one `PeerPort`, with the name web-r1. The first VM on web changes
+its `is_shared`. Each further VM gives an equal value, so none of its readers runs. The code calls such a switch port a
+`side`.
 
-Invariant: only a link that is complete and enabled has a `PeerPort`.
+Invariant: `SIDES` has a link only if both ports exist, and the router port is enabled.
 """
 
 from __future__ import annotations

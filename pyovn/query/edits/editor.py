@@ -1,8 +1,8 @@
 """A state machine that reads the changes of several databases, and writes the edits that queries derive from them.
 
 `ovn-ic` and `ovn-controller-vtep` keep several databases consistent with each other. A program that remembers what it
-has written goes wrong after a restart, or when somebody else changes a row. So an editor remembers nothing: its queries
-compare the rows that should exist with those that do, and yield the differences as edits (`values.py`).
+has written goes wrong after a restart, or when somebody else changes a row. So an editor keeps no record of its writes:
+its queries compare the rows that should exist with those that do, and yield the differences as edits (`values.py`).
 
 For example, a transit switch `ts1` appears in the interconnection database. A query finds no such logical switch in the
 northbound database, and yields a `New` for it. The editor sends that insert. The new row comes back as a change, the

@@ -14,7 +14,8 @@ and h1 is known to be alive, the fate is `LOST`. If h2 is silent too, h1 is a wi
 all other hosts to h2 count as lost.
 
 Invariant: a missing sign proves nothing. A host without a session may still forward with its old flows, so it is only
-doubtful. Packets count as lost only by a lasting report that cannot be the leftover of a dead host.
+doubtful. Packets count as lost only by a lasting report that is no leftover of a dead reporter: the reporter is alive,
+or has the newer heartbeat, or the other host reports the same.
 """
 
 from __future__ import annotations

@@ -2,14 +2,15 @@
 
 About thirty checks need the same few things, and doctor runs when something is broken, so any source may hang or be
 gone. If each check read for itself, a dead server would cost each of them a time-out, and two checks could report
-different moments. So a `Node` reads a thing when a check first asks for it, and keeps the result, or the failure.
+different moments. So a `Node` reads a table when a check first asks for it, and keeps the rows, or the failure.
 
 For example, the southbound server hangs. The check of the tunnels asks for `node.all_chassis`, which waits for the
 time-out and raises `CannotCheck`. The check of the port bindings then gets the same error at once. Both are reported as
 not checked, while the check of the switch, which needs only local rows, passes.
 
-Invariant: a failure is an exception, and never an empty list, which would look like a healthy host. A check that needs
-to see a change uses `current_rows`, `counter` or `afresh`, because the other rows do not change during a run.
+Invariant: a failure to read rows is an exception, and never an empty list, which would look like a healthy host. A
+check that needs to see a change uses `current_rows`, `counter` or `afresh`, because the other rows do not change during
+a run. Hints such as a daemon's arguments or its log are not kept, and are empty if they cannot be read.
 """
 
 from __future__ import annotations

@@ -4,10 +4,10 @@ A preview compares the traffic before and after a change. Following all packets 
 take far too long, and a change concerns few of them. So this module first narrows the pairs down, from the logical
 flows that were added or removed.
 
-Each term of a flow's match limits the two ends of a matching packet in three ways: by its ports, by its addresses, and
-by the tenant that has the flow. A tenant is a set of switches and routers that are linked without a provider switch,
-which is one with a physical network. Take the endpoints vm1, vm2 and db1, of which only vm1 has 10.0.1.2, and this new
-flow of db1's switch:
+A match is split at each `||` into terms. A term limits the two ends of a matching packet by its ports and addresses,
+where SNAT is taken into account. If it names no port, the tenant that has the flow limits them. A tenant is a set of
+switches and routers that are linked without a physical network's switch. Take the endpoints vm1, vm2 and db1, of which
+only vm1 has 10.0.1.2, and this new flow of db1's switch:
 
     outport == "db1" && ip4.src == 10.0.1.2 && tcp.dst == 5432
 
@@ -17,10 +17,11 @@ the `forged` pairs.
 
 A set of endpoints is an integer with one bit for each, in which `EVERYBODY` has all bits. With vm1, vm2 and db1 as the
 bits 0, 1 and 2, the pair above is `(0b001, 0b100)`. `Scope` collects such pairs. A `_Side` answers its questions for
-the network before or after the change: a removed flow is judged by the first, and a new one by the second.
+the network before or after the change: a removed flow is judged by the old network, and a new flow by the new one.
 
 Invariant: a limit may admit too many pairs, but never too few. A surplus pair only costs time, while a missing one
-would hide a broken connection. So any network feature that a limit does not understand makes it return everybody.
+would hide a broken connection. So each limit returns everybody for the features that defeat it, and a new feature that
+moves or rewrites packets must be added to those.
 """
 
 from __future__ import annotations
