@@ -79,17 +79,17 @@ class Compute(Cloud):
     # Stopping and starting
 
     @locked
-    def stop(self, host: str, daemon: str = "") -> None:
+    def stop(self, host: Vm | str, daemon: str = "") -> None:
         """Stop a host or VM as by a power cut, or kill one of a host's daemons."""
-        if daemon or self.is_host(host) or not self.has(host):
+        if isinstance(host, str) and (daemon or self.is_host(host) or not self.has(host)):
             self._stop_host(host, daemon)
         else:
             self._stop_vm(self._find_vm(host))
 
     @locked
-    def start(self, host: str, daemon: str = "") -> None:
+    def start(self, host: Vm | str, daemon: str = "") -> None:
         """Start a stopped host, daemon or VM again."""
-        if daemon or self.is_host(host) or not self.has(host):
+        if isinstance(host, str) and (daemon or self.is_host(host) or not self.has(host)):
             self._start_host(host, daemon)
         else:
             self._power_on(self._find_vm(host))

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from ipaddress import IPv4Address
 from typing import Protocol
 
@@ -151,7 +152,7 @@ class Underlay:
 def _pass(
     device: Device | None, size: int, frame: Callable[[], bytes], then: Callable[[], None], *, outwards: bool
 ) -> None:
-    """Pass a datagram through a device and its cable, and then call `then`.
+    """Pass a datagram through a device, its qdisc and its cable, and then call `then`.
 
     Captures on the device record it as an Ethernet frame.
     """
@@ -160,4 +161,8 @@ def _pass(
     elif device.up:
         if device.taps:
             device.see(frame(), outwards=outwards)
-        device.link.carry(size, then, outwards=outwards)
+        through_cable = partial(device.link.carry, size, then, outwards=outwards)
+        if outwards and device.queue is not None:
+            device.queue.carry(size, through_cable, outwards=True)
+        else:
+            through_cable()

@@ -4,6 +4,7 @@ import pytest
 
 from pyovn.lab import Mistake, load, save
 from pyovn.lab.prompt import Prompt
+from pyovn.lab.saved.saving import not_kept
 from pyovn.lab.topology_file import read, simulated
 from pyovn.schemas import sb
 
@@ -134,3 +135,43 @@ def test_saved_topology_repeats_the_commands_for_vms():
     assert written.err == ""
     vms = load(written.out).vms.values()
     assert [(vm.name, vm.host, vm.is_running) for vm in vms] == [("b", "node3", True), ("a", "node2", False)]
+
+
+def test_stop_and_start_accept_the_vm_itself(net):
+    a, b = net.vms.values()
+    net.stop(b)
+    assert not b.is_running
+    net.start(b)
+    assert a.ping(b).received
+
+
+def test_ping_that_loses_its_last_replies_ends_soon_after_its_last_request(net):
+    a, b = net.vms.values()
+    a.sh(f"ping -q -c 5 {b.addresses[0]} &")
+    started = net.now
+    net.wait(1.5)
+    net.cable(b.name, "down")
+    assert "5 packets transmitted, 2 received, 60% packet loss, time 4000ms" in a.sh("fg").out
+    assert net.now - started == pytest.approx(5, abs=0.1)
+
+
+def test_qdisc_of_an_uplink_applies_to_tunnels(net):
+    a, b = net.vms.values()
+    net.must(a.host, "tc qdisc add dev ens3 root netem loss 100%")
+    assert not a.ping(b).received
+    net.must(a.host, "tc qdisc del dev ens3 root")
+    assert a.ping(b).received
+
+
+@pytest.mark.parametrize(
+    ("line", "named"),
+    [
+        ("ovs-appctl fdb/add br-int a 0 02:00:00:00:00:99", ["the static MAC entries of br-int on node1"]),
+        ("ovs-appctl dpctl/ct-set-limits default=1", ["the connection limits that ovs-appctl has set on node1"]),
+        ("ping -q -c 1 192.168.0.2 &", []),
+    ],
+)
+def test_save_names_the_settings_of_the_switch_but_no_finished_job(net, line, named):
+    net.must("node1", line)
+    net.wait(5)
+    assert not_kept(net) == named

@@ -12,7 +12,7 @@ each with its own MAC address. vm1's flow stays, so the mistake does not cut off
 vm2's flow takes its place, although no query of vm2 has run.
 
 Invariant: `changed` has the content that each key had at the last `take_changed`, however often it has changed since.
-So a flow that is removed and added again between two updates causes no message. `changed` is None until the first call.
+So a flow that is removed and added again between two updates causes no message.
 """
 
 from __future__ import annotations

@@ -51,6 +51,8 @@ class Ping:
     """The source address; None lets routing choose it."""
     whole: bool = True
     """IPv4's "don't fragment" bit."""
+    lingers_only_if_unanswered: bool = False
+    """Whether it ends as the real ping does: once it has had a reply, it waits only briefly for the last one."""
 
     @property
     def received(self) -> int:
@@ -76,7 +78,13 @@ class Ping:
             return NEVER
         if len(self.sent) < self.count:
             return self.started + len(self.sent) * self.interval
-        return max(self.sent.values()) + self.linger
+        return max(self.sent.values()) + self._last_wait()
+
+    def _last_wait(self) -> float:
+        times = [answer.rtt for answer in self.answers if answer.error is None]
+        if times and self.lingers_only_if_unanswered:
+            return max(2 * max(times), self.interval)
+        return self.linger
 
     def tick(self, ident: int, source: Address, now: float) -> Packet | None:
         """The next echo request, if it is due.

@@ -177,7 +177,7 @@ def not_kept(network: Network, restarted_servers: Set[tuple[str, str]] = frozens
     lost: list[str] = []
     for name in network.shells():
         machine = network.host(name)
-        lost += (f"the job `{job.line}` on {name}" for job in machine.shell.jobs.running)
+        lost += (f"the job `{job.line}` on {name}" for job in machine.shell.jobs.running if not job.has_exited())
         lost += (
             f"the binary file {name}:{path}" for path, text in machine.shell.files.texts.items() if not _is_text(text)
         )
@@ -228,6 +228,22 @@ def _lost_in_daemons(node: Node) -> Iterator[str]:
         if bridge in node.vswitchd.edited_bridges or (not is_managed and _has_own_flows(node, bridge)):
             which = "flows that were changed by hand in" if is_managed else "OpenFlow flows of"
             yield f"the {which} {bridge} on {node.name}"
+    yield from _set_by_appctl(node)
+
+
+def _set_by_appctl(node: Node) -> Iterator[str]:
+    """The switch's settings that change forwarding, and that its database lacks."""
+    ofproto = node.switch.ofproto
+    for bridge in ofproto.bridges.values():
+        if any(entry.is_static for entry in bridge.macs.learned.values()):
+            yield f"the static MAC entries of {bridge.name} on {node.name}"
+
+    default, zones = ofproto.datapath.connections.limits(())
+    limits: dict[int | None, int] = {each.zone: each.limit for each in zones}
+    if default:
+        limits[None] = default
+    if limits.keys() - node.switch.applied.ct_limits.keys():
+        yield f"the connection limits that ovs-appctl has set on {node.name}"
 
 
 def _has_own_flows(node: Node, bridge: str) -> bool:

@@ -44,6 +44,7 @@ def ping(call: Call) -> Outcome:
         fragments=discovery != "do",
         source=source,
         whole=discovery != "dont",
+        lingers_only_if_unanswered=True,
     )
     if run.count < 1:
         raise ToolError("invalid argument: '0': out of range: 1 <= value <= 65535", 1)
@@ -131,7 +132,9 @@ def _statistics(run: Ping, name: str) -> list[str]:
     received = run.received
     errors = sum(answer.error is not None for answer in run.answers)
     loss = 100 * (sent - received) / sent if sent else 0
-    took = ((run.finished or run.started) - run.started) * 1000
+    # The wait for replies that never came does not count.
+    last_events = [*run.sent.values(), *(run.sent[answer.sequence] + answer.rtt for answer in run.answers)]
+    took = (max(last_events, default=run.started) - run.started) * 1000
     lines = [
         f"--- {name} ping statistics ---",
         f"{sent} packets transmitted, {received} received, "
