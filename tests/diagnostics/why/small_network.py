@@ -124,7 +124,7 @@ def rows_of(net: Cloud) -> Rows:
     }
 
 
-def _settings_of(net: Cloud, host: str) -> Rows:
+def settings_of(net: Cloud, host: str) -> Rows:
     selects = [
         {"op": "select", "table": table, "where": [], "columns": ["_uuid", column]}
         for table, column in HOST_SETTINGS.items()
@@ -134,7 +134,7 @@ def _settings_of(net: Cloud, host: str) -> Rows:
 
 
 def snapshot_of(net: Cloud) -> Snapshot:
-    return Snapshot(rows_of(net), {host: _settings_of(net, host) for host in net.hosts()})
+    return Snapshot(rows_of(net), {host: settings_of(net, host) for host in net.hosts()})
 
 
 def restore(net: Cloud, before: Snapshot) -> None:
@@ -143,7 +143,7 @@ def restore(net: Cloud, before: Snapshot) -> None:
     Tests delete the ports that they add.
     """
     for host, settings in before.hosts.items():
-        now = _settings_of(net, host)
+        now = settings_of(net, host)
         kept = now.keys() & settings.keys()
         _transact(net, list(_differences({key: now[key] for key in kept}, {key: settings[key] for key in kept})), host)
     _transact(net, list(_differences(rows_of(net), before.northbound)))

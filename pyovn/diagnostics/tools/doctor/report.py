@@ -190,6 +190,6 @@ def result_of(name: str, check: Test, node: Node) -> Result:
 def _with_machine(node: Node, finding: Fault) -> Fault:
     """A host has no socket of the central databases, so a command for them must run elsewhere."""
     fix = finding.fix
-    if fix is None or fix.program not in ("ovn-nbctl", "ovn-sbctl") or fix.details.host or node.has_southbound_server:
+    if fix is None or fix.program not in ("ovn-nbctl", "ovn-sbctl") or fix.details.host or node.is_central:
         return finding
     return finding.with_fix(fix.but(host="the central node", is_host_implied=True))

@@ -1,0 +1,42 @@
+"""Run the cases whose names contain a word, or all, and write the places that they reach into `places.txt`."""
+
+from __future__ import annotations
+
+import logging
+import sys
+
+from tests.diagnostics.benchmark.forks import Crash
+from tests.diagnostics.remedies import places
+from tests.diagnostics.remedies.cases import CASES, ON_REAL_HOSTS, places_run_by, results_on_real_hosts
+
+
+def main(word: str = "") -> int:
+    logging.disable(logging.CRITICAL)
+    cases = CASES | ON_REAL_HOSTS
+    chosen = [name for name in cases if word in name]
+    real = results_on_real_hosts("own") if ON_REAL_HOSTS.keys() & chosen else {}
+    listed = {place: case for place, case in places.listed().items() if case not in chosen}
+    failures = 0
+    for name in chosen:
+        try:
+            result = real.get(name) or {"places": places_run_by(name)}
+        except Crash as crash:
+            result = {"error": str(crash).splitlines()[-1]}
+        if "error" in result:
+            print(f"{name}: {result['error']}")
+            failures += 1
+        for place in result.get("places", ()):
+            if listed.get(place) not in cases:
+                listed[place] = name
+
+    names = [place.name for place in places.all_places()]
+    places.LIST.write_text("".join(f"{name}  {listed[name]}\n" for name in names if name in listed))
+    for name in names:
+        if name not in listed:
+            print(f"no case runs {name}")
+    print(f"cases run {sum(listed.get(name) in cases for name in names)} of {len(names)} places")
+    return int(failures > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))

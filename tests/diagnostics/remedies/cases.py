@@ -1,0 +1,57 @@
+"""All cases by name, and the way to run one on a copy of the healthy lab."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from collections.abc import Mapping
+from functools import cache
+from pathlib import Path
+
+from pyovn.lab.cloud import Cloud
+from tests.diagnostics.benchmark.forks import in_fork
+from tests.diagnostics.doctor.test_outages import NAMESPACES
+from tests.diagnostics.remedies import of_doctor, of_problems, of_real_hosts, of_why, places
+from tests.diagnostics.remedies.trial import Case, healthy_lab, run
+
+CASES: dict[str, Case] = {
+    f"{tool}: {name}": case
+    for tool, module in (("why", of_why), ("problems", of_problems), ("doctor", of_doctor))
+    for name, case in module.CASES.items()
+}
+ON_REAL_HOSTS = {f"real hosts: {name}": case for name, case in of_real_hosts.CASES.items()}
+
+
+@cache
+def _lab() -> Cloud:
+    """The healthy lab, after the tools have loaded their modules, which each child would otherwise load again."""
+    places.all_places()
+    for name in ("why: no snat", "problems: disabled port", "doctor: misspelled bridge"):
+        run(healthy_lab(), CASES[name])
+    return healthy_lab()
+
+
+def places_run_by(name: str) -> list[str]:
+    """Run a case in a child process. Returns the places that have built the commands that it has run."""
+    net = _lab()
+
+    def in_child() -> list[str]:
+        calls = places.record()
+        return places.builders_of(run(net, CASES[name]), calls)
+
+    return in_fork(in_child)
+
+
+def results_on_real_hosts(daemons: str, environment: Mapping[str, str] | None = None) -> dict[str, dict]:
+    """The `places` or the `error` of each case, from `on_real_hosts.py` in namespaces of its own."""
+    done = subprocess.run(
+        [*NAMESPACES, sys.executable, "-m", "tests.diagnostics.remedies.on_real_hosts", daemons],
+        cwd=Path(__file__).parents[3],
+        env=environment,
+        capture_output=True,
+        text=True,
+        timeout=1800,
+    )
+    assert done.returncode == 0, done.stderr
+    return {result["name"]: result for result in map(json.loads, done.stdout.splitlines())}

@@ -1,0 +1,66 @@
+"""Each place that builds a fix has a case, and each case's fix removes its fault and changes nothing else."""
+
+import os
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.diagnostics.remedies import places, trial
+from tests.diagnostics.remedies.cases import CASES, ON_REAL_HOSTS, places_run_by, results_on_real_hosts
+from tests.integration import needs
+
+UPDATE = "add a case and run `python -m tests.diagnostics.remedies CASE`, or give the reason in places.txt"
+
+
+def test_every_place_that_builds_a_fix_has_a_case_or_a_reason():
+    listed = places.listed()
+    names = {place.name for place in places.all_places()}
+    assert not names - listed.keys(), UPDATE
+    assert not listed.keys() - names, "places.txt lists places that are gone"
+    assert not [
+        case for case in listed.values() if case not in CASES | ON_REAL_HOSTS and not case.startswith(places.NOT_RUN)
+    ]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", CASES)
+def test_fix_removes_its_fault_and_changes_nothing_else(name):
+    expected = {place for place, case in places.listed().items() if case == name}
+    assert expected <= set(places_run_by(name))
+
+
+@pytest.mark.parametrize(
+    ("then", "complaint"),
+    [
+        ("lsp-set-enabled vm3 disabled", "after"),
+        ("clear Logical_Switch_Port outside-physical options", "removes"),
+        ("acl-add db to-lport 9 icmp drop", "closes"),
+        ("""acl-add web to-lport 30001 'outport == "vm3"' allow""", "opens"),
+    ],
+)
+def test_case_fails_if_its_fault_stays_or_something_else_changes(then, complaint):
+    case = trial.Case("lsp-set-enabled vm3 disabled", "problems", "is disabled", then=then)
+    with pytest.raises(AssertionError, match=complaint):
+        trial.run(trial.healthy_lab(), case)
+
+
+@pytest.mark.long
+@pytest.mark.integration
+@pytest.mark.reference
+def test_commands_for_hosts_work_with_the_programs_of_upstream():
+    needs.need("unshare", "nsenter", "ping")
+    reference = os.environ["PYOVN_REFERENCE"]
+    path = f"{reference}/bin:{reference}/sbin:{Path(sys.executable).parent}:{os.environ['PATH']}"
+    results = results_on_real_hosts("path", os.environ | {"PATH": path})
+    assert results and not [result for result in results.values() if "error" in result]
+
+
+@pytest.mark.long
+@pytest.mark.integration
+def test_fixes_that_need_real_hosts():
+    needs.need("unshare", "nsenter", "ping", "openssl")
+    results = results_on_real_hosts("own")
+    assert not [result for result in results.values() if "error" in result]
+    for place, case in places.listed().items():
+        assert case not in ON_REAL_HOSTS or place in results[case]["places"]
