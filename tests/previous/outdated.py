@@ -29,15 +29,25 @@ _NEW_PROMPT_COMMANDS = Edit(
     'for name in COMMANDS.keys() - {"remove", "migrate", "drain"})',
     "An addition: that release's manual cannot list the prompt's later commands.",
 )
+_PING_TIME = "A wrong result: the real ping does not count the wait for replies that never come."
+_PING_TIMES = (
+    Edit("lab/test_ping.py", "time 2025ms", "time 2001ms", _PING_TIME),
+    Edit("lab/test_ping.py", "time 10000ms", "time 0ms", _PING_TIME),
+)
+_RUN_ON = Edit("cli/test_problems.py", '"fix": ', '"run_on": "", "fix": ', "An addition: the JSON has one more key.")
 
 EDITS = {
     "26.3.10": (
+        *_PING_TIMES,
+        _RUN_ON,
         _STORES_WITHOUT_SCHEMA,
         _NEW_PROMPT_COMMANDS,
         Edit("lab/test_sockets.py", "ovn._switch_of", "ovn.registry.switch_of", _PRIVATE),
         Edit("lab/test_sockets.py", 'ovn, "_switch_of"', 'ovn.registry, "switch_of"', _PRIVATE),
     ),
     "26.3.9": (
+        *_PING_TIMES,
+        _RUN_ON,
         _STORES_WITHOUT_SCHEMA,
         _NEW_PROMPT_COMMANDS,
         Edit("ovsdb/test_crowd.py", "server import DOWNLOAD_S", "scheduler import DOWNLOAD_S", _TUNING),
