@@ -39,7 +39,9 @@ def test_chassis_without_a_common_encap_type_gets_no_tunnel_and_is_reported() ->
     db = host()
     chassis(db, 0x10, "hv2", "192.0.2.2", type="vxlan")
     assert not db.items(MISSING)
-    assert [problem.text for problem in db.take(PROBLEMS).gained] == ["No common tunnel type with chassis hv2"]
+    assert [problem.fault.sentence for problem in db.take(PROBLEMS).gained] == [
+        "No common tunnel type with chassis hv2"
+    ]
 
 
 def test_tunnel_interface_gets_the_csum_key_ip_and_tos_options() -> None:

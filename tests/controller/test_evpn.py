@@ -77,7 +77,7 @@ def test_tunnel_port_is_created_for_each_udp_port() -> None:
     assert isinstance(interface, Insert) and isinstance(port, Insert) and isinstance(added, Mutate)
     assert interface.row["options"] == {"dst_port": "4789", "key": "flow", "local_ip": "flow", "remote_ip": "flow"}
     assert (port.row["name"], port.row["external_ids"]) == ("ovn-evpn-4789", {"ovn-evpn-tunnel": "true"})
-    assert "Invalid VXLAN port number 'wrong'" in [problem.text for problem in db.take(PROBLEMS).gained]
+    assert "Invalid VXLAN port number 'wrong'" in [problem.fault.sentence for problem in db.take(PROBLEMS).gained]
     tunnel(db, 0x70, 4789, 3)
     assert evpn_tunnel_operations(db) == ()
     feed(db, vswitch.Interface, uuid(0x71), name="ovn-evpn-4789", type="geneve", ofport=3)
@@ -92,7 +92,9 @@ def test_per_vni_local_ip_overrides_the_default() -> None:
     db = host(ovn_evpn_local_ip="192.0.2.1,10-192.0.2.2,fd00::1,nonsense,16777216-192.0.2.3")
     assert [local_address(db, vni, 4) for vni in (10, 11)] == [0xC0000202, 0xC0000201]
     assert local_address(db, 10, 6) == 0xFD << 120 | 1
-    wrong = [problem.text for problem in db.take(PROBLEMS).gained if "ovn-evpn-local-ip" in problem.text]
+    wrong = [
+        problem.fault.sentence for problem in db.take(PROBLEMS).gained if "ovn-evpn-local-ip" in problem.fault.sentence
+    ]
     assert sorted(wrong) == [
         f"'{text}' in ovn-evpn-local-ip is neither IP nor VNI-IP" for text in ("16777216-192.0.2.3", "nonsense")
     ]
@@ -138,7 +140,9 @@ def test_local_ports_get_one_copy_of_a_broadcast_to_vteps_of_both_ip_versions() 
 def test_remote_vtep_without_a_matching_local_ip_or_udp_port_is_reported() -> None:
     db = fabric()
     receive(db, "192.0.2.10", port=4790)
-    assert sorted(problem.text for problem in db.take(PROBLEMS).gained if "VTEP" in problem.text) == [
+    assert sorted(
+        problem.fault.sentence for problem in db.take(PROBLEMS).gained if "VTEP" in problem.fault.sentence
+    ) == [
         "ovn-evpn-local-ip has no IPv4 address for VNI 10, which VTEP 192.0.2.10 needs",
         "ovn-evpn-vxlan-ports does not have UDP port 4790 of VTEP 192.0.2.10",
     ]

@@ -139,4 +139,4 @@ def test_state_that_neutron_may_intend_is_no_problem(changes):
 @pytest.mark.parametrize("number", [14, 24])
 def test_recorded_cloud_has_no_contradiction(number):
     rows = rows_in(nb, str(RECORDINGS / f"openstack/databases/{number}/central-ovnnb_db.db.gz"))
-    assert [problem.text for problem in problems_of(rows, "") if "Neutron" in problem.sentence] == []
+    assert [problem.sentence for problem in problems_of(rows, "") if "Neutron" in problem.sentence] == []
