@@ -39,7 +39,7 @@ def cloud(site, tmp_path_factory):
 def take_step(node, verb, program, *options):
     line = f"pyovn {verb} --prefix={node.upstream} --json"
     for command in json.loads(node.sh(f"{line} {program} {' '.join(options)}"))["restart"]:
-        node.sh(command.replace("ovs-ctl", f"ovs-ctl --system-id={node.chassis}") if "ovs-ctl" in command else command)
+        node.sh(command)
     running = {step["program"]: step["running"] for step in json.loads(node.sh(line))["steps"]}
     assert running[program] == ["pyovn" if verb == "replace" else "upstream"]
 
