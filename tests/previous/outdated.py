@@ -35,11 +35,18 @@ _PING_TIMES = (
     Edit("lab/test_ping.py", "time 10000ms", "time 0ms", _PING_TIME),
 )
 _RUN_ON = Edit("cli/test_problems.py", '"fix": ', '"run_on": "", "fix": ', "An addition: the JSON has one more key.")
+_MOVED_CLIENT = Edit(
+    "cli/test_launchers.py",
+    "programs.client.ctl_client",
+    "command_io.ctl_client",
+    "Internals: the old name of this module still works, but it loads more modules than the commands do.",
+)
 
 EDITS = {
     "26.3.10": (
         *_PING_TIMES,
         _RUN_ON,
+        _MOVED_CLIENT,
         _STORES_WITHOUT_SCHEMA,
         _NEW_PROMPT_COMMANDS,
         Edit("lab/test_sockets.py", "ovn._switch_of", "ovn.registry.switch_of", _PRIVATE),
@@ -48,6 +55,7 @@ EDITS = {
     "26.3.9": (
         *_PING_TIMES,
         _RUN_ON,
+        _MOVED_CLIENT,
         _STORES_WITHOUT_SCHEMA,
         _NEW_PROMPT_COMMANDS,
         Edit("ovsdb/test_crowd.py", "server import DOWNLOAD_S", "scheduler import DOWNLOAD_S", _TUNING),
@@ -84,8 +92,20 @@ EDITS = {
 }
 """For each release, the replacements in its files below `tests/`."""
 
+_FIRST_LINE = 'Wording: a yes without a packet now begins with "the configuration lets".'
+
 LEFT_OUT = {
+    "26.3.10": {
+        "docs/test_examples.py::test_page_shows_real_output[docs/reference/answers.md]": _FIRST_LINE,
+        "docs/test_examples.py::test_page_shows_real_output[docs/reference/outside.md]": _FIRST_LINE,
+        "docs/test_examples.py::test_page_shows_real_output[docs/reference/why.md]": _FIRST_LINE,
+        "docs/test_examples.py::test_undo_that_the_history_guide_finds_restores_the_connection": _FIRST_LINE,
+        "docs/test_network_guides.py::test_acl_guide_can_be_typed_into_the_lab_and_its_check_notices_a_hole": (
+            _FIRST_LINE
+        ),
+    },
     "26.3.9": {
+        "docs/test_network_guides.py::test_outside_page_goes_from_unknown_to_yes": _FIRST_LINE,
         "api/test_listing.py::test_version_option_prints_the_package_version_and_the_git_commit": (
             "Wording: `pyovn --version` now begins with pyovn's own version."
         ),
