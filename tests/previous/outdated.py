@@ -96,9 +96,10 @@ _FIRST_LINE = 'Wording: a yes without a packet now begins with "the configuratio
 
 LEFT_OUT = {
     "26.3.10": {
-        "docs/test_examples.py::test_page_shows_real_output[docs/reference/answers.md]": _FIRST_LINE,
-        "docs/test_examples.py::test_page_shows_real_output[docs/reference/outside.md]": _FIRST_LINE,
-        "docs/test_examples.py::test_page_shows_real_output[docs/reference/why.md]": _FIRST_LINE,
+        **{
+            f"docs/test_examples.py::test_page_shows_real_output[docs/reference/{page}.md]": _FIRST_LINE
+            for page in ("answers", "outside", "why")
+        },
         "docs/test_examples.py::test_undo_that_the_history_guide_finds_restores_the_connection": _FIRST_LINE,
         "docs/test_network_guides.py::test_acl_guide_can_be_typed_into_the_lab_and_its_check_notices_a_hole": (
             _FIRST_LINE
