@@ -261,6 +261,21 @@ def test_hidden_if_statement_is_detected(line: str) -> None:
     assert list(check_conditions(ast.parse(line)))
 
 
+def check_early_imports(tree: ast.Module) -> Iterator[str]:
+    """Find an import that comes before `reach_packages()`. It would fail only in an installed program."""
+    for function in functions(tree):
+        steps = [ast.unparse(node) for node in function.body if isinstance(node, ast.ImportFrom | ast.Expr)]
+        if "reach_packages()" in steps:
+            for step in steps[: steps.index("reach_packages()")]:
+                if step.startswith("from pyovn.") and not step.endswith(" reach_packages"):
+                    yield f"{function.name}: `{step}` comes before reach_packages()"
+
+
+def test_import_before_the_packages_are_reached_is_detected() -> None:
+    source = "def f():\n    from pyovn.schemas import nb\n    reach_packages()"
+    assert list(check_early_imports(ast.parse(source)))
+
+
 def check_name(path: Path) -> Iterator[str]:
     if path.stem in VAGUE_NAMES:
         yield "its name does not say what it is for"
@@ -305,6 +320,8 @@ def faults(path: Path) -> Iterator[str]:
     if path.is_relative_to(ROOT / "pyovn"):
         yield from (*check_imports(path, tree), *check_words(tree), *check_prose(text), *check_name(path))
         yield from check_conditions(tree)
+        if "reach_packages()" in text:
+            yield from check_early_imports(tree)
 
 
 def folder_of(path: Path) -> str:

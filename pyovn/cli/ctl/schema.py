@@ -44,9 +44,10 @@ class Table:
 
     def _declared(self, name: str) -> Column:
         from pyovn.cli.packages import reach_packages
-        from pyovn.schemas import declared_schema
 
         reach_packages()
+        from pyovn.schemas import declared_schema
+
         return declared_schema(self._database).tables[self.name].columns[name]
 
 
