@@ -5,8 +5,9 @@ from __future__ import annotations
 import shlex
 from collections.abc import Collection, Iterator
 
+from pyovn.catalogue.entries import with_member
 from pyovn.catalogue.fault import Fault, Row
-from pyovn.catalogue.fix import Blank, Fix, joined, setting_fix
+from pyovn.catalogue.fix import Blank, Fix, setting_fix
 from pyovn.catalogue.hosts import Host
 from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.placement import GATEWAYS, Gateway, without_host
@@ -264,11 +265,10 @@ def transport_zones(node: Node) -> Iterator[Fault]:
 def wrong_endpoints(node: Node) -> Iterator[Fault]:
     """Check that other hosts can use each tunnel endpoint to reach this host."""
     own = sorted({each.ip for each in node.addresses if each.is_global})
-    configured = listed(node.settings.get(HostIds.ovn_encap_ip))
-    for address in sorted(node.configured.ips) or [""]:
+    configured = [canonical_ip(each) for each in listed(node.settings.get(HostIds.ovn_encap_ip))] or [""]
+    for address in sorted(set(configured)):
         new = own[0] if len(own) == 1 else Blank("IP")
-        others = [each for each in configured if canonical_ip(each) != address]
-        endpoints = joined(",", dict.fromkeys([*others, new]))
+        endpoints = with_member(configured, new, instead_of=address)
         fix = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-encap-ip=" + atom(endpoints))
         if is_loopback(address):
             if tunnels(node):

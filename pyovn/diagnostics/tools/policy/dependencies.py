@@ -62,19 +62,19 @@ _IC = "ovn-ic must keep the routes and ports between the availability zones alth
 _READ_BY_IC = "options:ic-", "other_config:interconn-", "options:interconn-"
 """The prefixes of the keys by which ovn-ic decides what to share with other availability zones."""
 NEEDS = {
-    (PORT, "addresses"): "its VM must use {new} instead of {old}",
-    (PORT, "dynamic_addresses"): "its VM must use {new} instead of {old}",
+    (PORT, "addresses"): "its VM must use {new}{instead}",
+    (PORT, "dynamic_addresses"): "its VM must use {new}{instead}",
     (PORT, "dhcpv4_options"): "its VM gets a different DHCP reply, or none, when its lease expires",
     (PORT, "dhcpv6_options"): "its VM gets a different DHCPv6 reply, or none, when its lease expires",
-    (PORT, "name"): "its VM's interface must have the iface-id {new} instead of {old}",
+    (PORT, "name"): "its VM's interface must have the iface-id {new}{instead}",
     (
         PORT,
         "options:network_name",
     ): "hosts need a bridge to the physical network {new}, and it must reach the switch's neighbors",
     (PORT, "options:requested-chassis"): "its VM must run on {new}",
-    (PORT, "options:virtual-ip"): "its parents must announce {new} instead of {old} when they take over",
+    (PORT, "options:virtual-ip"): "its parents must announce {new}{instead} when they take over",
     (PORT, "parent_name"): "its VM must run in {new}",
-    (PORT, "tag"): "the devices behind it must use the VLAN tag {new} instead of {old}",
+    (PORT, "tag"): "the devices behind it must use the VLAN tag {new}{instead}",
     (ROUTER_PORT, "mac"): "its neighbors must learn the MAC address {new}",
     (ROUTER_PORT, "networks"): "VMs that use {old} as their gateway must use {new}",
     (ROUTER_PORT, "ipv6_ra_configs"): "its VMs get different router advertisements, or none",
@@ -91,7 +91,7 @@ NEEDS = {
     ("NAT", "external_ip"): "external routers must route {new} to this network",
 }
 """Maps (table, column or key) to the requirement that a change of it creates. An empty column name stands for any
-column.
+column. `{instead}` is a clause with the old value, if there was one.
 """
 NOT_CUTTING_OFF = "activation-strategy hostname mcast_flood mcast_flood_reports qos_min_rate qos_max_rate qos_burst"
 """The options of a switch port that cannot block its unicast traffic. `activation-strategy` applies only during a
@@ -181,11 +181,9 @@ def _of_columns(after: Store, network: ReadNetwork, change: Change) -> Iterator[
         is_followed = not {key, key.partition(":")[0]}.isdisjoint(("external_ids", *FOLLOWED.get(table, "").split()))
         if not is_followed and not _is_harmless(change, key, old, new):
             need, ports = _requirement(after, network, change, key)
-            if not old:
-                need = need.replace(" instead of {old}", "")
-            yield Dependency(
-                table, _name(row), key, need.format(key=key, old=_shown(old), new=_shown(new)), tuple(sorted(ports))
-            )
+            instead = f" instead of {_shown(old)}" if old else ""
+            sentence = need.format(key=key, old=_shown(old), new=_shown(new), instead=instead)
+            yield Dependency(table, _name(row), key, sentence, tuple(sorted(ports)))
 
 
 def _requirement(after: Store, network: ReadNetwork, change: Change, key: str) -> tuple[str, set[str]]:
