@@ -17,6 +17,7 @@ PYTHONS ?= 3.12 3.14
 CLOUDS ?= $(patsubst tests/clouds/test_%.py,%,$(wildcard tests/clouds/test_*.py))
 # The release that the soak and `make test-previous` run: the newest commit in the changelog's table.
 PREVIOUS ?= $(shell sed -n 's/^| [0-9.]* | `\(.*\)` |$$/\1/p' CHANGELOG.md | head -n 1)
+BUNDLE := dist/pyovn-bundle-$(shell sed -n 's/^__version__ = "\(.*\)"$$/\1/p' pyovn/__init__.py)-x86_64.tar.gz
 IMAGE ?= localhost/pyovn
 BUILDER ?= $(if $(shell command -v podman),podman,buildah)
 LOCK := requirements-dev.txt
@@ -25,7 +26,7 @@ BUILT := build/compiled-O$(or $(PYOVN_OPT_LEVEL),2)$(if $(findstring sanitize,$(
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-previous test-previous-quick test-dist dist bundle deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
+.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-previous test-previous-quick test-dist dist bundle unpack-bundle deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -108,6 +109,16 @@ dist: $(VENV)/.developing  ## Build the release files
 
 # The archive for /opt/pyovn, in dist/. It needs micromamba. PYOVN_COMPILED=0 leaves out the compiled modules.
 bundle:  ## Build the archive with its own Python
+	$(PYTHON) release/bundle.py dist
+
+# For the clouds and the soak: PYOVN_INSTALLATION=build/bundle/pyovn/current.
+unpack-bundle: $(BUNDLE)  ## Unpack the compiled bundle into build/bundle
+	rm -rf build/bundle
+	mkdir -p build/bundle
+	tar -C build/bundle -xf $(BUNDLE)
+	@find build/bundle -name '*__mypyc.*.so' -path '*/site-packages/pyovn/*' | grep -q . || { echo "make: $(BUNDLE) is not compiled; delete it" >&2; exit 1; }
+
+$(BUNDLE): setup.py release/bundle.py launchers/bundled.sh $(shell find pyovn -type f ! -name '*.so' ! -name '*.pyc' 2>/dev/null)
 	$(PYTHON) release/bundle.py dist
 
 # Real cloud software on real daemons, as root: CLOUDS=openstack chooses one. OVNKUBE is the directory with the programs of ovn-kubernetes.

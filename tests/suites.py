@@ -1,8 +1,9 @@
 """Runs the suites that CI leaves out, one after the other, and prints a table of their results: `make release-check`.
 
 A suite that has passed on this commit does not run again, so the command resumes an interrupted run. The exit status is
-0 only if all suites, or all that --only names, have passed on this commit. Some suites need root, PYOVN_REFERENCE, or
-PYOVN_OLDER, OVS_TREE and OVN_TREE. UPSTREAM, SOAK and OVNKUBE are passed on.
+0 only if all suites, or all that --only names, have passed on this commit. Some suites need root, PYOVN_REFERENCE,
+PYOVN_OLDER, OVS_TREE and OVN_TREE, or the trees of an older release in OLDER_OVS_TREE and OLDER_OVN_TREE. UPSTREAM,
+SOAK and OVNKUBE are passed on.
 """
 
 import argparse
@@ -24,8 +25,16 @@ PASSED = "passed"
 FAILED = "FAILED"
 SKIPPED = "skipped"
 NOT_RUN = "not run"
-COMPILED, SOURCES, OWN_BUILD = "compiled", "sources", "own build"
+COMPILED, BUNDLE, SOURCES, OWN_BUILD = "compiled", "bundle", "sources", "own build"
 """The modules that a suite tests. One with its own build starts from a checkout without compiled modules."""
+PREPARATIONS = {
+    COMPILED: ("compiled",),
+    BUNDLE: ("compiled", "unpack-bundle"),
+    SOURCES: ("pure",),
+    OWN_BUILD: ("pure",),
+}
+"""The targets that put the modules in place. The soak compiles the previous release only in a compiled checkout."""
+UNPACKED_BUNDLE = "build/bundle/pyovn/current"
 ROOT = "root"
 REFERENCE = "PYOVN_REFERENCE"
 
@@ -61,43 +70,54 @@ class Result(NamedTuple):
 
 def all_suites(options, commit):
     modules = SOURCES if options.uncompiled else COMPILED
+    # This comes first, because it builds the bundle.
+    yield Suite("test-dist", ("test-dist",), OWN_BUILD)
     if modules == COMPILED:
         yield Suite("test", ("test", f"TESTS={' '.join(OF_COMPILED_MODULES)}"), COMPILED)
     yield Suite("test-long", ("test-long",), modules)
     for version in options.pythons:
         yield Suite(f"python-{version}", (f"test-python-{version}",), SOURCES)
-    yield Suite("test-reference", ("test-reference",), modules, (REFERENCE,), uses_reference=True)
+    yield Suite("test-reference", ("test-reference",), modules, (REFERENCE, "PYOVN_OLDER"), uses_reference=True)
     yield Suite("test-previous", ("test-previous",), modules, (ROOT,))
-    for kernel in options.kernels:
+    yield from kernel_suites(options.kernels, modules)
+    yield from cloud_suites(options.clouds, SOURCES if options.uncompiled else BUNDLE)
+    # Those suites resume by themselves, so each commit needs its own directory.
+    yield from upstream_suites(options.records / f"upstream-{commit}-{modules}", options.kernels, modules)
+    yield Suite("fuzz-compiled", ("fuzz-compiled",), OWN_BUILD)
+    yield Suite("test-clients", ("test-clients",), OWN_BUILD, (ROOT,), os.environ.get("CLIENTS", ""))
+
+
+def kernel_suites(kernels, modules):
+    for kernel in kernels:
         # Only the newest kernel has the timeouts that the oracle needs.
-        oracle = ["oracle"] if kernel == options.kernels[-1] else []
+        is_newest = kernel == kernels[-1]
+        oracle = ["oracle"] if is_newest else []
         for script in ("module", "ebpf", "counters", *oracle):
-            yield Suite(
-                f"kernel-{kernel}-{script}",
-                ("system-kernels", f"test-kernel-{kernel}", f"KERNEL_SCRIPTS={script}"),
-                modules,
-                uses_reference=script == "counters",
-            )
+            words = "system-kernels", f"test-kernel-{kernel}", f"KERNEL_SCRIPTS={script}"
+            if script == "counters" and is_newest:
+                words += ("GUEST_PROCESSORS=2",)
+            yield Suite(f"kernel-{kernel}-{script}", words, modules, uses_reference=script == "counters")
     yield Suite("test-migration", ("system-kernels", "test-migration"), modules)
     yield Suite("test-uplinks", ("test-uplinks",), modules)
     yield Suite("test-purge", ("test-purge",), modules)
-    for cloud in options.clouds:
+
+
+def cloud_suites(clouds, modules):
+    for cloud in clouds:
         needs = (ROOT, "PYOVN_OLDER") if cloud.endswith("_replaced") else (ROOT,)
         yield Suite(f"cloud-{cloud}", ("test-clouds", f"CLOUDS={cloud}"), modules, needs)
     yield Suite("soak", ("soak",), modules, (ROOT,), os.environ.get("SOAK", ""), uses_reference=True)
-    # That suite resumes by itself, so each commit needs its own directory.
+
+
+def upstream_suites(results, kernels, modules):
     chosen = os.environ.get("UPSTREAM", "")
-    directory = shlex.quote(str(options.records / f"upstream-{commit}-{modules}"))
-    yield Suite(
-        "test-upstream",
-        ("test-upstream", f"UPSTREAM=--results {directory} {chosen}"),
-        modules,
-        ("OVS_TREE", "OVN_TREE"),
-        chosen,
-    )
-    yield Suite("fuzz-compiled", ("fuzz-compiled",), OWN_BUILD)
-    yield Suite("test-clients", ("test-clients",), OWN_BUILD, (ROOT,), os.environ.get("CLIENTS", ""))
-    yield Suite("test-dist", ("test-dist",), OWN_BUILD)
+    kernel = f"--kernel={kernels[-1]}" if kernels else ""
+    words = "test-upstream", f"UPSTREAM=--results {shlex.quote(str(results))} {kernel} {chosen}"
+    yield Suite("test-upstream", ("system-kernels", *words), modules, ("OVS_TREE", "OVN_TREE"), chosen)
+
+    trees = "OVS_TREE=$(OLDER_OVS_TREE)", "OVN_TREE=$(OLDER_OVN_TREE)"
+    needs = "OLDER_OVS_TREE", "OLDER_OVN_TREE", REFERENCE
+    yield Suite("test-upstream-older", (*words, *trees), modules, needs, chosen, uses_reference=True)
 
 
 def present_commit():
@@ -171,6 +191,7 @@ def run(suite, commit, log):
     # MAKEFLAGS repeats the variables of the command line, which are in the environment too.
     hidden = {"MAKEFLAGS", "MFLAGS"} if suite.uses_reference else {"MAKEFLAGS", "MFLAGS", REFERENCE}
     environment = {name: value for name, value in os.environ.items() if name not in hidden} | {"PYTHONUNBUFFERED": "1"}
+    environment["PYOVN_INSTALLATION"] = UNPACKED_BUNDLE if suite.modules == BUNDLE else ""
     with log.open("w") as file:
 
         def make(*words):
@@ -181,7 +202,7 @@ def run(suite, commit, log):
                 == 0
             )
 
-        is_prepared = make("compiled" if suite.modules == COMPILED else "pure")
+        is_prepared = make(*PREPARATIONS[suite.modules])
         began = time.monotonic()
         has_succeeded = is_prepared and make(*suite.words)
     outcome, note = outcome_in(log.read_text(errors="replace")) if has_succeeded else (FAILED, f"see {log}")

@@ -12,8 +12,9 @@ MAKEFILE = """
 compiled: ; @echo compiled >modules
 pure: ; @echo sources >modules
 fuzz-compiled: pure ; @echo '3 passed in 1.00s'
-system-kernels: ;
-%: ; @echo $@$(CLOUDS) `cat modules` $(PYOVN_REFERENCE) >>ran; [ ! -e $@$(CLOUDS).sh ] || sh $@$(CLOUDS).sh
+system-kernels unpack-bundle: ;
+INPUTS = $(PYOVN_INSTALLATION:build/%/pyovn/current=%) $(PYOVN_REFERENCE) $(OVN_TREE)
+%: ; @echo $@$(CLOUDS) `cat modules` $(INPUTS) >>ran; [ ! -e $@$(CLOUDS).sh ] || sh $@$(CLOUDS).sh
 Makefile: ;
 """
 LACKING = "2 tests were skipped, because this machine lacks what they need:\n  needs ovnkube (2)\n"
@@ -33,7 +34,8 @@ def check(tmp_path, monkeypatch, capsys):
     need("make", "git")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(suites.os, "geteuid", lambda: 0)
-    for name in ("PYOVN_REFERENCE", "OVS_TREE", "OVN_TREE", "SOAK", "UPSTREAM", "CLIENTS", "CLOUDS", "MAKEFLAGS"):
+    inputs = "PYOVN_REFERENCE", "PYOVN_OLDER", "OVS_TREE", "OVN_TREE", "OLDER_OVS_TREE", "OLDER_OVN_TREE"
+    for name in (*inputs, "SOAK", "UPSTREAM", "CLIENTS", "CLOUDS", "MAKEFLAGS"):
         monkeypatch.delenv(name, raising=False)
     Path("Makefile").write_text(MAKEFILE)
     subprocess.run("git init -q && git add Makefile", shell=True, check=True)
@@ -54,9 +56,9 @@ def test_a_second_run_continues_with_the_suites_that_have_no_result_and_then_rep
     assert (status, [table[f"cloud-{name}"][2] for name in "abc"]) == (1, ["FAILED", "passed", "not run"])
     assert "broken" in Path(table["cloud-a"][4].removeprefix("see ")).read_text()
     Path("test-cloudsa.sh").unlink()
-    assert check("--only", "cloud-*")[:2] == (0, ["test-cloudsc compiled", "test-cloudsa compiled"])
+    assert check("--only", "cloud-*")[:2] == (0, ["test-cloudsc compiled bundle", "test-cloudsa compiled bundle"])
     assert check("--only", "cloud-*")[:2] == (0, [])
-    assert check("--only", "cloud-b", "--again")[1] == ["test-cloudsb compiled"]
+    assert check("--only", "cloud-b", "--again")[1] == ["test-cloudsb compiled bundle"]
 
 
 @pytest.mark.long
@@ -65,7 +67,7 @@ def test_a_result_counts_only_for_its_commit_modules_and_settings(check, monkeyp
     check("--only", "soak", "test-long")
     second = commit()
     status, ran, table = check("--only", "soak")
-    assert (status, ran, table["soak"][0], table["test-long"][0]) == (0, ["soak compiled"], second, first)
+    assert (status, ran, table["soak"][0], table["test-long"][0]) == (0, ["soak compiled bundle"], second, first)
     assert check("--report", "--only", "test-long")[:2] == (1, [])
     assert check("--only", "soak", "--uncompiled")[1] == ["soak sources"]
     monkeypatch.setenv("SOAK", "--minutes 1")
@@ -92,10 +94,21 @@ def test_suite_without_its_input_is_skipped_until_it_has_it_and_only_it_gets_the
     status, ran, table = check("--only", "test-reference", "test-upstream")
     assert (status, ran, table["test-upstream"][2:]) == (1, [], ["skipped", "", "needs OVS_TREE and OVN_TREE"])
     monkeypatch.setenv("PYOVN_REFERENCE", "there")
+    monkeypatch.setenv("PYOVN_OLDER", "older")
     assert check("--only", "test-reference", "test-long")[:2] == (
         0,
         ["test-long compiled", "test-reference compiled there"],
     )
+
+
+def test_upstreams_tests_run_in_the_current_trees_and_in_those_of_an_older_release(check, monkeypatch):
+    trees = {"OVS_TREE": "3.7", "OVN_TREE": "26.03", "OLDER_OVS_TREE": "3.3", "OLDER_OVN_TREE": "24.03"}
+    for name, value in (trees | {"PYOVN_REFERENCE": "there"}).items():
+        monkeypatch.setenv(name, value)
+    assert check("--only", "test-upstream*")[1] == [
+        "test-upstream compiled 26.03",
+        "test-upstream compiled there 24.03",
+    ]
 
 
 @pytest.mark.parametrize(

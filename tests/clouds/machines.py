@@ -14,6 +14,8 @@ from tests.waiting import PATIENCE_S, eventually
 
 GUEST = f"{sys.executable} -S {Path(__file__).with_name('guest.py')}"
 """The command for the programs in `guest.py`."""
+INSTALLATION = Path(os.environ.get("PYOVN_INSTALLATION") or sys.prefix).resolve()
+"""The installation of pyovn that is tested."""
 _STOP_S = 10
 _DIRECTORIES = {"RUNDIR": "run", "LOGDIR": "log", "DBDIR": "etc", "SYSCONFDIR": "etc"}
 
@@ -29,7 +31,7 @@ class Machine:
         self.directory = parent / name
         self.port = "internet"
         """The name by which `pyovn why` knows the machine: its logical port, if it has one."""
-        self.environment = {**os.environ, "PATH": f"{Path(sys.executable).parent}:{SYSTEM_PATH}"}
+        self.environment = {**os.environ, "PATH": f"{INSTALLATION}/bin:{SYSTEM_PATH}"}
         for variable, place in _DIRECTORIES.items():
             (self.directory / place).mkdir(parents=True, exist_ok=True)
             self.environment[f"OVS_{variable}"] = self.environment[f"OVN_{variable}"] = str(self.directory / place)

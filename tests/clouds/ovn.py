@@ -26,9 +26,7 @@ class Node(Machine):
             self.environment |= {variable: f"{upstream}/{place}" for variable, place in places.items()}
 
     def use_programs(self, installation):
-        """Let later commands run the programs of the installation in a directory, or with None those of
-        this checkout.
-        """
+        """Let later commands run the programs of the installation in a directory, or with None the tested ones."""
         folders = []
         if installation:
             for product in ("ovn", "openvswitch"):

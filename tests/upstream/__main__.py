@@ -60,7 +60,11 @@ def parse(arguments):
         help="an installation of upstream's current OVN, which repeats the failed tests of an older tree "
         "(default: $PYOVN_REFERENCE)",
     )
-    add("--kernel", metavar="VERSION", help="run the kmod/ files in QEMU, under this kernel of Debian's, such as 6.12")
+    add(
+        "--kernel",
+        metavar="VERSION",
+        help="without the kernel module, run the kmod/ files in QEMU under this kernel of Debian's, such as 6.12",
+    )
     # The runner passes this to its copy in QEMU, with the commit that is tested.
     add("--guest-of", help=argparse.SUPPRESS)
     add("--limit", type=float, default=300, metavar="SECONDS", help="the time limit of a test (default: %(default)s)")
@@ -126,7 +130,7 @@ def run(cases, options, trees, results, peer=None):
     """Run the tests with pyovn's programs, or with those in the directory `peer`."""
     programs = peer or options.programs
     commit = options.guest_of or (commit_of(programs) if cases and not peer else "")
-    in_guest = [case for case in cases if options.kernel and case.file.suite == catalog.KMOD]
+    in_guest = [case for case in cases if case.file.suite == catalog.KMOD and not module.load()]
     cases = [case for case in cases if case not in in_guest]
     limits = {"limit": options.limit, "patience": options.patience}
     pool = ThreadPoolExecutor(options.jobs)

@@ -31,9 +31,11 @@ def load():
 
 def lack(kernel):
     """The reason why the tests can run neither here nor under Debian's `kernel`, or the empty string."""
-    if kernel:
-        return "" if shutil.which("qemu-system-x86_64") else "QEMU is missing, which `make system-kernels` installs"
-    return "" if load() else "the openvswitch module cannot be loaded; --kernel=6.12 runs them in QEMU"
+    if load():
+        return ""
+    if not kernel:
+        return "the openvswitch module cannot be loaded; --kernel=6.12 runs them in QEMU"
+    return "" if shutil.which("qemu-system-x86_64") else "QEMU is missing, which `make system-kernels` installs"
 
 
 def disable_modprobe(scratch):

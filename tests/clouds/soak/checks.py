@@ -3,12 +3,13 @@
 import json
 import os
 import re
-import sys
 import time
 from collections import Counter, defaultdict
 from itertools import pairwise
 from pathlib import Path
 from statistics import median
+
+from tests.clouds.machines import INSTALLATION
 
 MIN_GROWTH_S = 1800
 """In a shorter run, the daemons' caches are still filling."""
@@ -53,7 +54,7 @@ class Growth:
 
 def false_alarms(node):
     """The faults that `pyovn doctor` reports on a healthy node."""
-    done = node.run(f"{Path(sys.executable).with_name('pyovn')} doctor --json 2>/dev/null")
+    done = node.run(f"{INSTALLATION}/bin/pyovn doctor --json 2>/dev/null")
     for check in json.loads(done.stdout)["checks"]:
         yield from (f"doctor on {node}: {fault['problem']} ({fault['evidence']})" for fault in check["faults"])
 

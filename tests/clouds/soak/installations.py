@@ -4,10 +4,10 @@ The host keeps its database, its guests and its chassis.
 """
 
 import os
-import sys
 from contextlib import contextmanager
 from pathlib import Path
 
+from tests.clouds.machines import INSTALLATION
 from tests.waiting import eventually
 
 _BRIDGES = ("br-int", "br-ex")
@@ -36,9 +36,9 @@ def _end(host, daemon, command):
 
 
 def assert_runs(host, installation):
-    """Assert that the host's daemons are those of an installation, or with None those of this checkout."""
+    """Assert that the host's daemons are those of an installation, or with None the tested ones."""
     # Our daemons share their interpreter, but each maps the msgspec of its own installation.
-    prefix = Path(installation or sys.prefix).resolve()
+    prefix = Path(installation or INSTALLATION).resolve()
     for daemon in ("ovsdb-server", "ovs-vswitchd", "ovn-controller"):
         mapped = Path(f"/proc/{host.pid_of(daemon)}/maps").read_text()
         assert any(f"{prefix}/{folder}/" in mapped for folder in ("lib", "bin", "sbin")), (
