@@ -99,6 +99,20 @@ def test_datagram_is_delivered_to_the_matching_tunnel_port(
     assert sent == ([Transmit("p1", FRAME)] if taken else [])
 
 
+@pytest.mark.parametrize("actions", ["normal", "output:{back}", "ct(table=1)"])
+def test_frame_is_not_tunneled_to_the_address_on_which_it_arrived(actions):
+    """It would come back, and loop for ever. The megaflow must not cover the host's other addresses."""
+    board = make_board(("t", "geneve", {"remote_ip": "192.0.2.2"}), ("back", "geneve", {"remote_ip": "192.0.2.1"}))
+    numbers = board.numbers()
+    board.add(f"ip,actions={actions.format(**numbers)}", f"table=1,actions=output:{numbers['back']}")
+
+    def copies_after_arrival_at(local):
+        board.switch.receive(None, Datagram(0xC0000202, local, 4, 6081, encode_geneve(0, [], FRAME)), 0.0)
+        return len([effect for effect in board.switch.take() if not isinstance(effect, Transmit)])
+
+    assert [copies_after_arrival_at(local) for local in (0xC0000209, 0xC0000201, 0xC0000209)] == [1, 0, 1]
+
+
 NOT_CAPABLE, CAPABLE_1, CAPABLE_0, CONGESTED = range(4)
 # For each inner ECN: the result for each outer ECN, in the order above (RFC 6040, figure 4). None means dropped.
 ARRIVES = {

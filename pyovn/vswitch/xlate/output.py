@@ -222,6 +222,9 @@ def _through_tunnel(xlate: Xlate, port: BridgePort, config: TunnelConfig, max_le
     if not remote:
         caution(xlate, "tunnel without destination, dropping")
         return
+    if _has_arrived_at(xlate, family, remote):
+        caution(xlate, "Not tunneling to our own address")
+        return
     key = config.out_key if config.out_key is not None else peek(xlate, slot.TUN_ID)
     options = _options(xlate) if port.kind is Kind.GENEVE else ()
     key &= 0xFFFFFFFF if port.kind.is_gre else 0xFFFFFF
@@ -236,6 +239,13 @@ def _through_tunnel(xlate: Xlate, port: BridgePort, config: TunnelConfig, max_le
     if xlate.events is not None:
         for text in describe_path(xlate.ofproto, op):
             remark(xlate, text)
+
+
+def _has_arrived_at(xlate: Xlate, family: int, address: int) -> bool:
+    """Whether the packet came through a tunnel that ends at this address. It would loop if it were sent there."""
+    at = slot.TUN_DST if family == 4 else slot.TUN_IPV6_DST
+    is_unchanged = xlate.tunnelled and at not in xlate.flow.tunnel
+    return is_unchanged and peek(xlate, at) == address
 
 
 def _ends(xlate: Xlate, config: TunnelConfig) -> tuple[int, int, int]:
