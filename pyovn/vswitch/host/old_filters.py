@@ -95,6 +95,19 @@ def remove_filters(name: str, *, flows_too: bool) -> bool:
     return len(unwanted) < len(found)
 
 
+def warn_of_offloaded_flows(name: str) -> None:
+    """Report a device that is no longer a port, and whose filters the switch therefore leaves alone."""
+    with suppress(OSError, NetdevError), closing(Netlink()) as kernel:
+        link = read_link(name)
+        if link is not None and any(each.is_flow for each in _filters(kernel, link.ifindex)):
+            log.warning(
+                "%s is no longer a port, but the flows that Open vSwitch has offloaded to it still forward; "
+                "check `tc filter show dev %s ingress`, and delete them",
+                name,
+                name,
+            )
+
+
 def _filters(kernel: Netlink, device: int) -> list[_Filter]:
     """Open vSwitch's filters on a device. It uses one hook, but an ingress qdisc lists its filters for both."""
     for hook in _HOOKS:

@@ -158,6 +158,7 @@ def test_offloaded_flows_stay_until_the_tables_are_restored_and_other_filters_st
     assert host.exchange("p1", [frame]) == [[]]
     assert re.findall(r"pref (\d+) flower.* handle", host.run("tc filter show dev p1 ingress")) == ["900"]
     assert "cookie" in host.run("tc filter show dev p3 ingress")
+    assert re.findall(r"(\w+) is no longer a port, but the flows", host.log()) == ["p3"]
 
 
 def test_restart_loses_no_tagged_frame(host):

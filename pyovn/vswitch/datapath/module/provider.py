@@ -24,6 +24,7 @@ from pyovn.vswitch.datapath.module.uapi import Cmd, Dp, Vport
 from pyovn.vswitch.datapath.module.upcalls import UpcallSocket
 from pyovn.vswitch.effects import Effect
 from pyovn.vswitch.host.devices import open_tap
+from pyovn.vswitch.host.old_filters import warn_of_offloaded_flows
 from pyovn.vswitch.host.provider import ProviderContext
 from pyovn.vswitch.host.takeover import Takeover
 from pyovn.vswitch.host.tunnel_ports import TunnelPorts
@@ -228,6 +229,7 @@ class ModuleProvider:
                 vports.detach(self._families, number)
                 if name.startswith(_TUNNEL_DEVICES):
                     vports.delete_device(name)
+                warn_of_offloaded_flows(name)
 
     def turn(self, now: float) -> None:
         self._takeover.turn(now)
