@@ -24,6 +24,8 @@ fi
 sed -i "1s/(.*)/($version)/" "$work/pyovn/debian/changelog"
 
 cd "$work/pyovn"
+# Variables of the calling make, such as PYTHON, would override those of debian/rules.
+unset MAKEFLAGS
 PATH=/usr/sbin:/usr/bin:/sbin:/bin dpkg-buildpackage --build=binary --no-sign
 rm -f "$folder/$package"_*.deb
 mv "../$package"_*.deb "$folder"
