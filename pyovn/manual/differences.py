@@ -289,6 +289,10 @@ _PARTS = (
         "everything until they finish: `bridge/dump-flows`, and reading the host's database after a reconnection."
     ),
     Paragraph(
+        "Tunnels use the kernel's routes and neighbors, even on a `netdev` bridge. "
+        "So `ovs/route/add` and `tnl/neigh/set` work only with dummy devices."
+    ),
+    Paragraph(
         "`dpctl/ct-set-limits` and `ct-del-limits` refuse only the limits that the database sets. "
         "Upstream refuses all zones once the database has any limit."
     ),
