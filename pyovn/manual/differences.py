@@ -293,6 +293,10 @@ _PARTS = (
         "So `ovs/route/add` and `tnl/neigh/set` work only with dummy devices."
     ),
     Paragraph(
+        "A frame from a tunnel is not sent back to the local address on which it arrived. Unlike upstream, the switch "
+        "does not check this after a flow has set `tun_dst`, or behind a patch port. So a frame can loop there."
+    ),
+    Paragraph(
         "`dpctl/ct-set-limits` and `ct-del-limits` refuse only the limits that the database sets. "
         "Upstream refuses all zones once the database has any limit."
     ),
