@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.lab.lan import physical_mac
+from pyovn.lab.topology_file import read, simulated
 from tests.lab.provider import answers, listen, provider_network, settle
 
 pytestmark = pytest.mark.long
@@ -63,6 +64,27 @@ def test_neighbor_that_only_receives_is_probed():
         net.world.run(AGE_S / 4)
         assert known(net) == {"192.0.2.1"}
     assert asked and all(frame[:6] == physical_mac("out", "eth0").to_bytes(6, "big") for frame in asked)
+
+
+ONLY_THE_GATEWAY_ASKS = pytest.mark.xfail(
+    strict=True, reason="As in OVN, only the VM's host counts the packets, and only the gateway may ask the neighbor."
+)
+
+
+@pytest.mark.parametrize("host", ["node1", pytest.param("node2", marks=ONLY_THE_GATEWAY_ASKS)])
+def test_mac_binding_of_a_next_hop_stays_while_a_vm_uses_it(host):
+    net = simulated(read("hosts = 2"))
+    net.switch("web", "10.0.0.0/24")
+    vm = net.vm("vm1", "web", host=host)
+    net.router("r1", "web", outside="192.0.2.10/24", gateway="node1")
+    net.must("outside", "ip address add 198.51.100.1/32 dev eth0")
+    net.nbctl("--wait=hv", "set", "Logical_Router", "r1", f"options:mac_binding_age_threshold={AGE_S}")
+    rows = set()
+    for _ in range(20):
+        assert vm.ping("198.51.100.1")
+        rows.add(net.must("node1", "ovn-sbctl --bare --columns=_uuid find MAC_Binding ip=192.0.2.1"))
+        net.wait(AGE_S / 4)
+    assert len(rows) == 1
 
 
 def test_idle_fdb_entries_expire_and_used_ones_stay():
