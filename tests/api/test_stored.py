@@ -90,6 +90,18 @@ def test_switch_of_a_saved_lab_keeps_its_subnet_and_dhcp(tmp_path, release):
     assert str(net.vm("a", "red").guest.dhcp.address) == "10.0.0.2/25"
 
 
+@pytest.mark.parametrize(("vm", "host", "daemon"), [("vm2", "node2", ""), ("vm3", "node3", "ovs-vswitchd")])
+def test_lab_saved_without_leases_gives_an_address_to_a_vm_whose_host_has_a_fault(tmp_path, vm, host, daemon):
+    path = tmp_path / "faults.lab"
+    path.write_bytes(gzip.decompress((DATA / "faults-26.3.10.lab.gz").read_bytes()))
+    net = load(path)
+    assert net.vms[vm].guest.dhcp.address.ip == net.vms[vm].addresses[0]
+    assert not net.vms["vm1"].ping(net.vms[vm])
+    net.start(host, daemon)
+    net.sync()
+    assert net.vms["vm1"].ping(net.vms[vm])
+
+
 def test_saved_lab_keeps_a_lease_a_stopped_vm_and_a_prepared_migration(tmp_path):
     path = tmp_path / "vms.lab"
     path.write_bytes(gzip.decompress((DATA / "vms-26.3.11.lab.gz").read_bytes()))

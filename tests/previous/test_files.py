@@ -138,3 +138,30 @@ def test_saved_topology_builds_the_same_network(host, language):
         old, new = with_both(host, script)
         assert "vm2" in old
         assert_contains(tomllib.loads(new), tomllib.loads(old))
+
+
+LAB_WITH_LEASES = """
+hosts = 2
+[switch.web]
+subnet = ["10.0.1.0/24", "fd00:1::/64"]
+dhcp = true
+vms = ["vm1", "vm2"]
+[router.r1]
+switches = ["web"]
+"""
+
+
+@pytest.mark.skipif("is_before('26.3.10')", reason="that release saved no labs")
+@pytest.mark.parametrize("node", ["node1", "node2"])
+@pytest.mark.parametrize("daemon", ["", "ovs-vswitchd", "ovn-controller", "ovsdb-server"])
+def test_lab_saved_during_a_fault_has_the_same_addresses_and_routes_after_the_repair(host, node, daemon):
+    (host.home / "leases.toml").write_text(LAB_WITH_LEASES)
+    host.must(f"rm -f fault.lab; pyovn lab leases.toml -c 'stop {node} {daemon}' -c 'save fault.lab'")
+
+    questions = [
+        f"{vm} {command}" for vm in ("vm1", "vm2") for command in ("ip -br address", "ip route", "ip -6 route")
+    ]
+    lines = [f"start {node} {daemon}", "wait 10", "vm1 ping -c 1 vm2 >/dev/null", *questions]
+    old, new = with_both(host, "pyovn lab fault.lab " + " ".join(f"-c '{line}'" for line in lines))
+    assert "10.0.1.3/24" in old
+    assert new == old

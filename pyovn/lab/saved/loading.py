@@ -8,6 +8,8 @@ from ipaddress import ip_address, ip_interface
 from typing import TypeVar
 from zlib import crc32
 
+from msgspec.structs import replace
+
 from pyovn.daemons.process import ProgramError
 from pyovn.lab.databases import PLACES
 from pyovn.lab.guest.guest import Guest
@@ -28,6 +30,7 @@ from pyovn.schemas import nb
 N = TypeVar("N", bound=Network)
 
 NORTHD = "ovn-northd"
+SWITCH = "ovs-vswitchd"
 
 Devices = dict[str, Guest]
 """The devices of a machine by their keys."""
@@ -61,14 +64,15 @@ def start_saved(lab: SavedLab, network: N, progress: Callable[[str], None] = lam
 def _start(lab: SavedLab, network: Network, progress: Callable[[str], None]) -> None:
     network.world.now = lab.now
     network.time_of_day = max(0.0, lab.now + lab.clock_offset_s)
+    at_first = _machines_at_first(lab)
     devices: dict[str, Devices] = {}
-    for number, saved in enumerate(lab.machines, 1):
+    for number, saved in enumerate(at_first, 1):
         progress(f"host {saved.name} ({number} of {len(lab.machines)})")
         devices[saved.name] = _add_machine(network, saved)
     for saved in lab.machines:
         _configure_devices(network.host(saved.name), saved, devices[saved.name])
     # The hosts get their flows from the central databases, so these run for a while even if their node is off.
-    for saved in lab.machines:
+    for saved in at_first:
         if saved.is_off and not saved.is_central:
             network.nodes[saved.name].stop()
             network.stopped.add(saved.name)
@@ -88,8 +92,24 @@ def _start(lab: SavedLab, network: Network, progress: Callable[[str], None]) -> 
                 _obtain_leases(devices[saved.name][device.key], device)
     for saved in lab.machines:
         _restore_faults(network, saved, devices[saved.name])
-    if any(map(_has_faults, lab.machines)):
+    if at_first != lab.machines or any(map(_has_faults, lab.machines)):
         network.await_elections()
+
+
+def _machines_at_first(lab: SavedLab) -> list[SavedMachine]:
+    """The machines until their guests have addresses.
+
+    A file of 26.3.10 has no leases. Its guests ask DHCP again, so their hosts and switches have to run that long.
+    """
+    if all(device.clients is not None for machine in lab.machines for device in machine.devices):
+        return lab.machines
+    return [_with_running_switch(machine) for machine in lab.machines]
+
+
+def _with_running_switch(saved: SavedMachine) -> SavedMachine:
+    stopped = [name for name in saved.stopped_daemons if name != SWITCH]
+    # A central node runs at first in any case, and without ovn-northd if it is off.
+    return replace(saved, is_off=saved.is_off and saved.is_central, stopped_daemons=stopped)
 
 
 def _add_machine(network: Network, saved: SavedMachine) -> Devices:
@@ -113,8 +133,8 @@ def _add_machine(network: Network, saved: SavedMachine) -> Devices:
         # ovn-northd must not compile the changes that were waiting for it, and a switch that was stopped must not make
         # its host a gateway. ovn-controller has to run once, to rebuild the flows.
         _halt(machine, saved, (NORTHD,))
-        if "ovs-vswitchd" in saved.stopped_daemons:
-            machine.stop("ovs-vswitchd")
+        if SWITCH in saved.stopped_daemons:
+            machine.stop(SWITCH)
         if saved.is_off and saved.is_central:
             machine.stop(NORTHD)
     return devices
