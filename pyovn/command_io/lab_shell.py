@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from pyovn.core.lab_files import HOSTS, PID_FILE
+from pyovn.core.lab_files import HOSTS, PID_FILE, PROMPT_SOCKET
 
 
 def is_directed_to_lab() -> bool:
@@ -23,6 +23,11 @@ def refusal_in_lab(words: list[str]) -> str:
     from urllib.parse import unquote
 
     hosts, host = os.path.split(os.environ["OVS_RUNDIR"].rstrip("/"))
-    line = join([unquote(host), "pyovn", *words])
-    command = f"pyovn lab --at={quote(os.path.dirname(hosts))} -c {quote(line)}"
+    directory = os.path.dirname(hosts)
+    name = unquote(host)
+    line = join(["pyovn", *words])
+    if os.path.exists(os.path.join(directory, PROMPT_SOCKET)):
+        command = f"pyovn lab --at={quote(directory)} -c {quote(f'{quote(name)} {line}')}"
+    else:
+        command = f"call sh({name!r}, {line!r}) of the network that your Python program serves"
     return f"pyovn {words[0]}: this shell is directed to a simulated host, so ask there: {command}\n"

@@ -94,6 +94,15 @@ def test_usual_commands_reach_the_chosen_host(ovn, ovn_sockets):
         ovn_sockets.environment("node9")
 
 
+def test_doctor_beside_the_sockets_names_the_call_that_examines_the_simulated_host(ovn, ovn_sockets):
+    command = [Path(sys.executable).with_name("pyovn"), "doctor"]
+    environment = ovn_sockets.environment("node2")
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=PATIENCE_S)
+    assert done.returncode == 2
+    assert "call sh('node2', 'pyovn doctor')" in done.stderr
+    assert ovn.sh("node2", "pyovn doctor").status == 0
+
+
 def test_environment_drops_variables_that_lead_to_another_cloud(ovn_sockets, monkeypatch):
     monkeypatch.setenv("OVN_NB_DAEMON", "/run/elsewhere.ctl")
     assert "OVN_NB_DAEMON" not in ovn_sockets.environment()
