@@ -49,7 +49,7 @@ def isolate(cloud, *directions, **rules):
 
 def test_healthy_cluster_raises_no_alarm(site, cloud, shop, operator):
     site.reaches(shop.app, shop.service, "tcp/80")
-    operator.ask("app shop/front tcp/80", "shop/app reaches", "Service shop/front", status=0)
+    operator.ask("app shop/front tcp/80", "lets shop/app reach", "Service shop/front", status=0)
     operator.ask("node/n1 pod/shop/web tcp/80", "reach shop/web", status=0)
     assert_no_alarm(cloud.nodes)
 
