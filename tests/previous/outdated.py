@@ -49,6 +49,12 @@ EDITS = {
         _MOVED_CLIENT,
         _STORES_WITHOUT_SCHEMA,
         _NEW_PROMPT_COMMANDS,
+        Edit(
+            "schemas/test_keys_in_sources.py",
+            "diagnostics/reach",
+            "diagnostics/engine/reach",
+            "Internals: it reads the source files of a directory that has moved.",
+        ),
         Edit("lab/test_sockets.py", "ovn._switch_of", "ovn.registry.switch_of", _PRIVATE),
         Edit("lab/test_sockets.py", 'ovn, "_switch_of"', 'ovn.registry, "switch_of"', _PRIVATE),
     ),

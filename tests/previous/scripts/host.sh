@@ -8,6 +8,9 @@ pyovn why --json vm1 metadata  # 1
 # why with a probe (since 26.3.10)
 pyovn why --probe --json vm3 db1 tcp/5432  # 1
 
+# why with a capture, for which nobody sends a packet (since 26.3.11)
+pyovn why --capture --json vm3 db1 tcp/5432  # 1
+
 # watch
 pyovn check --json --watch=1 policy.txt
 

@@ -56,3 +56,7 @@ pyovn replace --prefix=upstream --check --json --timeout=60  # 2
 pyovn replace --prefix=upstream --force ovsdb-server
 pyovn restore --prefix=upstream --check --json --timeout=60
 pyovn restore --prefix=upstream --force ovsdb-server
+
+# sample, and undo with --nb (since 26.3.11)
+pyovn sample openstack
+pyovn undo --nb=nb.db --json
