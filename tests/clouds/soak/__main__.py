@@ -205,7 +205,6 @@ def main():
         cloud = Cloud(
             stack.enter_context(isolated_site("soak-upstream" if options.upstream else "soak")), options.upstream
         )
-        checks.download_all_rows_again(cloud)
         traffic = stack.enter_context(Traffic(cloud))
         soak = Soak(cloud, traffic, stack.enter_context(contextlib.closing(Churn(cloud, Random(options.seed)))))
         stack.callback(soak.report, faults)

@@ -10,14 +10,11 @@ from pathlib import Path
 from statistics import median
 
 from tests.clouds.machines import INSTALLATION
-from tests.clouds.soak.cluster import SOUTHBOUND_OF_HOSTS
 
 MIN_GROWTH_S = 1800
 """In a shorter run, the daemons' caches are still filling."""
 _TOLERATED = {"MB": 1.5, "descriptors": 8}
 """By how much the median of a run's last quarter may exceed that of its third."""
-_HISTORY = 100
-"""The number of transactions that upstream's server can send to a client that returns."""
 
 
 class Growth:
@@ -53,23 +50,6 @@ class Growth:
         for (daemon, unit), medians in self.quarters().items() if self.is_conclusive else ():
             if medians[3] - medians[2] > _TOLERATED[unit]:
                 yield f"{daemon} keeps growing: {medians} {unit}"
-
-
-def download_all_rows_again(cloud):
-    """Let the hosts that never restart miss more transactions than the servers remember.
-
-    A controller's memory rises by some megabytes when it first gets all rows beside those that it has, and then stays
-    level. A fault causes that at a random time, which would look like growth.
-    """
-    hosts = cloud.steady_host, cloud.steady_gateway
-    setting = "set Open_vSwitch . external_ids:ovn-remote"
-    for _ in range(2):
-        for host in hosts:
-            host.vsctl(f"{setting}=unix:absent")
-        cloud.cluster.client.sh(f"for _ in $(seq {_HISTORY + 10}); do ovn-nbctl --timeout=20 --wait=sb sync; done")
-        for host in hosts:
-            host.vsctl(f"{setting}='\"{SOUTHBOUND_OF_HOSTS}\"'")
-        assert cloud.cluster.sync() is not None, "the hosts do not return"
 
 
 def false_alarms(node):
