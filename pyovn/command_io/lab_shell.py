@@ -27,7 +27,8 @@ def refusal_in_lab(words: list[str]) -> str:
     name = unquote(host)
     line = join(["pyovn", *words])
     if os.path.exists(os.path.join(directory, PROMPT_SOCKET)):
-        command = f"pyovn lab --at={quote(directory)} -c {quote(f'{quote(name)} {line}')}"
+        line_for_host = f"{quote(name)} {line}"
+        command = f"pyovn lab --at={quote(directory)} -c {quote(line_for_host)}"
     else:
         command = f"call sh({name!r}, {line!r}) of the network that your Python program serves"
     return f"pyovn {words[0]}: this shell is directed to a simulated host, so ask there: {command}\n"

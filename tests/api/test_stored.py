@@ -69,10 +69,14 @@ def test_stored_topology_and_check_files_load(name):
     assert [each["line"] for each in results if each["result"] != "ok"] == [6, 7]
 
 
+def stored_lab(name, directory):
+    path = directory / name
+    path.write_bytes(gzip.decompress((DATA / f"{name}.gz").read_bytes()))
+    return load(path)
+
+
 def test_stored_lab_resumes_with_its_uuids_cables_and_acls(tmp_path):
-    path = tmp_path / "network.lab"
-    path.write_bytes(gzip.decompress((DATA / "network.lab.gz").read_bytes()))
-    net = load(path)
+    net = stored_lab("network.lab", tmp_path)
     vm1 = net.vms["vm1"]
     vm2 = net.vms["vm2"]
     assert net.nbctl("get", "Logical_Switch", "web", "_uuid") == "554d4072-c9d8-4185-a048-2f0c2f4960a9"
@@ -83,18 +87,14 @@ def test_stored_lab_resumes_with_its_uuids_cables_and_acls(tmp_path):
 
 @pytest.mark.parametrize("release", ["26.3.10", "26.3.11"])
 def test_switch_of_a_saved_lab_keeps_its_subnet_and_dhcp(tmp_path, release):
-    path = tmp_path / "switch.lab"
-    path.write_bytes(gzip.decompress((DATA / f"switch-{release}.lab.gz").read_bytes()))
-    net = load(path)
+    net = stored_lab(f"switch-{release}.lab", tmp_path)
     net.nbctl("clear", "Logical_Switch", "red", "external_ids")
     assert str(net.vm("a", "red").guest.dhcp.address) == "10.0.0.2/25"
 
 
 @pytest.mark.parametrize(("vm", "host", "daemon"), [("vm2", "node2", ""), ("vm3", "node3", "ovs-vswitchd")])
 def test_lab_saved_without_leases_gives_an_address_to_a_vm_whose_host_has_a_fault(tmp_path, vm, host, daemon):
-    path = tmp_path / "faults.lab"
-    path.write_bytes(gzip.decompress((DATA / "faults-26.3.10.lab.gz").read_bytes()))
-    net = load(path)
+    net = stored_lab("faults-26.3.10.lab", tmp_path)
     assert net.vms[vm].guest.dhcp.address.ip == net.vms[vm].addresses[0]
     assert not net.vms["vm1"].ping(net.vms[vm])
     net.start(host, daemon)
@@ -103,9 +103,7 @@ def test_lab_saved_without_leases_gives_an_address_to_a_vm_whose_host_has_a_faul
 
 
 def test_saved_lab_keeps_a_lease_a_stopped_vm_and_a_prepared_migration(tmp_path):
-    path = tmp_path / "vms.lab"
-    path.write_bytes(gzip.decompress((DATA / "vms-26.3.11.lab.gz").read_bytes()))
-    net = load(path)
+    net = stored_lab("vms-26.3.11.lab", tmp_path)
     a, b = net.vms.values()
     assert net.find_port("b").dhcpv4_options is None
     assert (a.is_running, b.target, str(b.guest.dhcp.address)) == (False, "node3", "10.0.1.3/24")
