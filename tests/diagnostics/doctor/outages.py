@@ -78,11 +78,15 @@ OUTAGES = {
     ),
     "stale floating IP": Outage(
         "node1",
-        "ovn-nbctl --wait=hv lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2 "
-        "-- set Logical_Switch_Port outside-r1 options:nat-addresses=router; "
+        # The address is another router's, because r1 never looks up its own. An announcement would correct the row.
+        "ovn-nbctl --wait=hv lr-add r2 -- set Logical_Router r2 options:chassis=node1 options:disable_garp_rarp=true "
+        "-- lrp-add r2 r2-outside 02:00:00:00:02:01 172.16.0.8/24 -- lr-nat-add r2 dnat_and_snat 172.16.0.9 10.0.9.2 "
+        "-- lsp-add-router-port outside outside-r2 r2-outside "
+        "-- set Logical_Switch_Port outside-r2 options:nat-addresses=router; "
         """ovn-sbctl create MAC_Binding logical_port=r1-outside ip=172.16.0.9 'mac="02:00:00:00:de:ad"' """
         "datapath=$(ovn-sbctl get Port_Binding r1-outside datapath)",
         "for 172.16.0.9 is stale",
+        "FIX && ovn-nbctl lsp-del outside-r2 -- lr-del r2",
     ),
     "firewall": Outage(
         WIRES, FIREWALL, "a firewall drops UDP port 6081", "nft delete table bridge t", "node1", "--probe"

@@ -163,7 +163,8 @@ def test_clicking_two_vms_in_the_map_shows_the_path_between_them(served, page):
     page.click('[data-port="vm1"]')
     page.click('[data-port="vm3"]')
     page.wait("document.querySelector('.answered')")
-    assert texts(page, ".verdict, .sentence, dt") == ["yes", "vm1 reaches vm3", "path", "scope"]
+    sentence = "according to the configuration, vm1 reaches vm3"
+    assert texts(page, ".verdict, .sentence, dt") == ["yes", sentence, "path", "scope"]
     assert texts(page, ".card > .title") == ["vm1", "web", "r1", "db", "vm3"]
     assert len(texts(page, ".wire.way[marker-end]")) == 4
 
@@ -171,7 +172,7 @@ def test_clicking_two_vms_in_the_map_shows_the_path_between_them(served, page):
     for key in ("Enter", *["ArrowLeft"] * 4, "Enter"):
         page.press(key)
     page.wait("document.querySelector('.card > .title').textContent === 'vm3'")
-    assert texts(page, ".sentence") == ["vm3 reaches vm1"]
+    assert texts(page, ".sentence") == ["according to the configuration, vm3 reaches vm1"]
     assert page.run("document.activeElement.querySelector('title').textContent").startswith("vm1")
 
     loop.post(lambda: network.run("ovn-nbctl acl-add db to-lport 7 'tcp.dst == 5432' drop"))
