@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import weakref
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,7 @@ import pytest
 from pyovn.core.management import CommandError, Commands
 from pyovn.daemons.real import logging as vlog
 from pyovn.daemons.real.vlog_commands import offer_log_commands
+from pyovn.ovsdb.bulk import gc_paused
 
 
 def offered(log: vlog.Log) -> Commands:
@@ -29,6 +31,15 @@ def test_vlog_close_and_reopen_close_and_reopen_the_log_file(tmp_path: Path) -> 
     commands.call("vlog/reopen", [])
     assert "file" in log.handlers
     commands.call("vlog/close", [])
+
+
+def test_closed_log_file_is_freed_without_the_garbage_collector(tmp_path):
+    log = vlog.Log("prog")
+    with gc_paused():
+        vlog.open_log_file(log, str(tmp_path / "prog.log"))
+        handler = weakref.ref(log.handlers["file"])
+        vlog.close_log_file(log)
+        assert handler() is None
 
 
 @pytest.mark.parametrize(

@@ -374,4 +374,6 @@ def _remove(log: Log, destination: str) -> None:
     handler = log.handlers.pop(destination, None)
     if handler is not None:
         logging.root.removeHandler(handler)
+        # The filter refers to its handler, and a daemon never frees a cycle that it has frozen.
+        handler.filters.clear()
         log.writer.submit(handler.close)
