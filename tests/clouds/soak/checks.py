@@ -18,7 +18,7 @@ _TOLERATED = {"MB": 1.5, "descriptors": 8}
 
 
 class Growth:
-    """The memory and the descriptors of the daemons that never restart."""
+    """The memory and the descriptors of the daemons that never restart. `growth.csv` keeps each sample."""
 
     def __init__(self, cloud):
         self._daemons = [(cloud.cluster.members[0], "ovn-northd")]
@@ -26,13 +26,20 @@ class Growth:
             self._daemons += [(host, daemon) for daemon in ("ovsdb-server", "ovs-vswitchd", "ovn-controller")]
         self._samples = defaultdict(list)
         self._began = time.monotonic()
+        self._file = cloud.site.directory / "growth.csv"
 
     def sample(self):
         for node, daemon in self._daemons:
             process = Path("/proc", str(node.pid_of(daemon)))
             kilobytes = int(re.search(r"RssAnon:\s*(\d+)", (process / "status").read_text())[1])
-            self._samples[f"{daemon} of {node}", "MB"].append(kilobytes / 1000)
-            self._samples[f"{daemon} of {node}", "descriptors"].append(len(os.listdir(process / "fd")))
+            self._add(f"{daemon} of {node}", kilobytes / 1000, "MB")
+            self._add(f"{daemon} of {node}", len(os.listdir(process / "fd")), "descriptors")
+
+    def _add(self, daemon, value, unit):
+        self._samples[daemon, unit].append(value)
+        time_as_in_logs = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+        with self._file.open("a") as file:
+            file.write(f"{time_as_in_logs},{daemon},{value},{unit}\n")
 
     def quarters(self):
         """The median of each quarter of the run, by daemon and unit."""
