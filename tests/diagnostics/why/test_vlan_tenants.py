@@ -297,7 +297,8 @@ def test_packets_of_an_external_port_enter_by_the_localnet_port_and_miss_its_acl
     change(lab, """acl-add db from-lport 1000 'inport == "xp" && ip' drop""")
     for target in ("d2", "w3", "internet"):
         done = lab.sh("node1", f"pyovn why xp {target} tcp/80")
-        assert done.status == 0 and f"xp reaches {target}".replace("internet", "the internet") in done.out, done.out
+        named = target.replace("internet", "the internet")
+        assert done.status == 0 and done.out.startswith(f"yes: the configuration lets xp reach {named}"), done.out
         lines = (
             f"echo {line} {target} tcp/80 | pyovn check -"
             for line in ("must xp", "never xp", "never switch:db,-d1,-d2")
