@@ -182,10 +182,12 @@ class World:
         for name, zone in self.zones.items():
             zone.folder.mkdir()
             zone.start()
+            # Without this row, ovn-nbctl and ovn-northd would both insert it, and one would fail.
+            eventually(lambda zone=zone: zone.dump("nb")["NB_Global"])
             remotes = [f"--ovn{which}-db={zone.remote(which)}" for which in ("nb", "sb")]
             remotes += [f"--ic-{which}-db={self.shared.remote(f'ic-{which}')}" for which in ("nb", "sb")]
             zone.daemon("ic", self.joined_by, *remotes)
-            self.attempt(f"{name}: ovn-nbctl set NB_Global . name={name}")
+            zone.shell(f"ovn-nbctl set NB_Global . name={name}")
         eventually(lambda: len(self.shared.dump("ic-sb")["Availability_Zone"]) == len(self.zones))
 
     def attempt(self, line: str) -> int:

@@ -110,7 +110,8 @@ def test_traces_match_upstream(name: str, monkeypatch: pytest.MonkeyPatch) -> No
     # Upstream's trace ends at a forwarding group. test_actions.py tests the rest of ours.
     monkeypatch.delitem(SIMULATIONS, FwdGroup)
     with central() as node:
-        node.shell(NETWORKS[name])
+        # ovn-sbctl may need rows that ovn-northd has yet to write.
+        node.shell(NETWORKS[name].replace("\novn-sbctl", "\novn-nbctl --wait=sb sync\novn-sbctl"))
         node.settle()
         remove_one_sided_peers(node)
         found = differences(node, len(name), PACKETS)
