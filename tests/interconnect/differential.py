@@ -182,8 +182,6 @@ class World:
         for name, zone in self.zones.items():
             zone.folder.mkdir()
             zone.start()
-            # Without this row, ovn-nbctl and ovn-northd would both insert it, and one would fail.
-            eventually(lambda zone=zone: zone.dump("nb")["NB_Global"])
             remotes = [f"--ovn{which}-db={zone.remote(which)}" for which in ("nb", "sb")]
             remotes += [f"--ic-{which}-db={self.shared.remote(f'ic-{which}')}" for which in ("nb", "sb")]
             zone.daemon("ic", self.joined_by, *remotes)

@@ -16,6 +16,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from tests.waiting import eventually
+
 Dump = dict[str, dict[str, dict[str, Any]]]
 """Table → uuid → column → JSON value (RFC 7047 5.1)."""
 
@@ -58,6 +60,8 @@ class Central:
             self.run("ovsdb-tool", "create", file, str(schema(f"ovn-{database}.ovsschema")))
             self.daemon(database, "ovsdb-server", f"--remote=p{self.remote(database)}", file)
         self.start_northd(str(program("ovn-northd")))
+        # Without this row, ovn-nbctl and ovn-northd would both insert it, and one would fail.
+        eventually(lambda: self.dump("nb")["NB_Global"])
 
     def start_northd(self, *command: str) -> None:
         """Start `command`, upstream's ovn-northd or pyovn's, on the two databases."""
