@@ -6,7 +6,7 @@ import os
 import sys
 from collections.abc import Iterator
 
-from pyovn.catalogue.fix import line_of
+from pyovn.catalogue.fix import command, line_of
 from pyovn.diagnostics.tools.doctor.replaced import SCHEMAS
 from pyovn.diagnostics.tools.doctor.services import ovs_ctl
 from pyovn.replacement.files import State
@@ -54,12 +54,12 @@ def _command(installation: Installation, process: Running) -> str:
     ovn_ctl = _script(installation, "ovn", "ovn-ctl")
     if _leaves_own_datapath(installation, process):
         # Otherwise the eBPF programs would go on forwarding beside upstream's switch, and ignore its flows.
-        restart = f"systemctl restart {process.unit}" if process.unit else _with_ovs_ctl(installation, "ovs-vswitchd")
+        restart = f"systemctl restart {process.unit}" if process.unit else _stop_and_start_switch(installation)
         return f"ovs-appctl -t ovs-vswitchd exit --cleanup && {restart}"
     if process.unit:
         return _with_systemd(process, ovn_ctl)
     if process.instance in _OTHER_HALF:
-        return _with_ovs_ctl(installation, process.instance)
+        return _with_ovs_ctl(installation, "restart", process.instance)
     commands = {
         "ovn-controller": f"{ovn_ctl} restart_controller",
         "ovn-northd": f"{ovn_ctl} restart_northd --ovn-manage-ovsdb=no",
@@ -70,11 +70,23 @@ def _command(installation: Installation, process: Running) -> str:
     return f"# restart {process.instance} in the way that it was started"
 
 
-def _with_ovs_ctl(installation: Installation, daemon: str) -> str:
+def _with_ovs_ctl(installation: Installation, verb: str, daemon: str) -> str:
     script = _script(installation, "openvswitch", "ovs-ctl")
-    restart = ovs_ctl(installation.host, "restart", _OTHER_HALF[daemon], script=script)
-    advice = "; ".join(filter(None, (restart.details.advice, _OWN_OPTIONS)))
-    return line_of(restart.but(advice=advice))
+    start = ovs_ctl(installation.host, verb, _OTHER_HALF[daemon], script=script)
+    advice = "; ".join(filter(None, (start.details.advice, _OWN_OPTIONS)))
+    return line_of(start.but(advice=advice))
+
+
+def _stop_and_start_switch(installation: Installation) -> str:
+    """Wait for a switch that is already ending, and start the next one.
+
+    `ovs-ctl restart` would save the flows of bridges that are gone, and so delete the new bridges' default flows.
+    """
+    script = _script(installation, "openvswitch", "ovs-ctl")
+    stop = line_of(command(script, "stop", _OTHER_HALF["ovs-vswitchd"]))
+    start = _with_ovs_ctl(installation, "start", "ovs-vswitchd")
+    # `stop` only has to wait. It would complain that the switch no longer answers.
+    return f"{stop} >/dev/null 2>&1 && {start}"
 
 
 def _leaves_own_datapath(installation: Installation, process: Running) -> bool:

@@ -139,6 +139,19 @@ def test_restart_with_ovs_ctl_keeps_the_chassis_name(prefix, monkeypatch, daemon
     assert "--system-id=host 1" in shlex.split(command, comments=True)
 
 
+def test_switch_that_is_cleaning_up_is_not_asked_for_its_flows(prefix, monkeypatch):
+    """Upstream's `ovs-ctl restart` would save no flows, and then empty the new bridges."""
+    monkeypatch.setattr(Node, "settings", {"system-id": "host1"})
+    monkeypatch.setattr(Installation, "uses_kernel_module", False)
+    process = Running("ovs-vswitchd", "ovs-vswitchd", [], sys.executable, unit="")
+    (command,) = restart_commands(Installation([str(prefix)], 1), [process])
+    assert command.partition("  #")[0].split(" && ") == [
+        "ovs-appctl -t ovs-vswitchd exit --cleanup",
+        "ovs-ctl stop --no-ovsdb-server >/dev/null 2>&1",
+        "ovs-ctl start --no-ovsdb-server --system-id=host1",
+    ]
+
+
 def test_second_command_is_refused(prefix, pyovn, request):
     lock = os.open(prefix, os.O_RDONLY)
     request.addfinalizer(lambda: os.close(lock))
