@@ -102,6 +102,19 @@ def test_yes_names_the_machine_that_would_have_to_forward_and_history_has_the_ch
     assert change.split()[0] in net.must("n1", "pyovn why --history vm1 9.9.9.9").partition("cause:")[2]
 
 
+@pytest.mark.parametrize(
+    "change",
+    [
+        "lr-nat-add r1 dnat_and_snat 172.16.0.21 10.0.1.2",
+        "lb-add shop 172.16.0.21:80 10.0.1.2:80 -- lr-lb-add r1 shop",
+    ],
+)
+@pytest.mark.parametrize("sender", ["172.16.0.1", "172.16.0.7", "198.51.100.1"])
+def test_yes_for_an_unknown_sender_does_not_ask_the_receiver_to_forward(net, change, sender):
+    nb(net, change)
+    assert first_line(net, f"{sender} 172.16.0.21 tcp/80") == f"yes: the configuration lets {sender} reach 172.16.0.21"
+
+
 def test_size_from_outside_is_compared_with_the_mtu_of_the_receiver(net):
     nb(net, "lr-nat-add r1 dnat_and_snat 172.16.0.21 10.0.1.2")
     options = net.must("n1", "ovn-nbctl get Logical_Switch_Port vm1 dhcpv4_options").strip()

@@ -67,7 +67,7 @@ def assumed_forwarder(question: Question) -> str:
         exit_port = leg.departed
         if exit_port is None:
             continue
-        is_assumed = any(fact.kind is FactKind.MACHINE and not fact.is_known for fact in leg.facts)
+        is_assumed = any(fact.is_about_vm(exit_port) and not fact.is_known for fact in leg.facts)
         if exit_port.kind in MACHINES and is_assumed and exit_port not in (question.start.port, question.goal.port):
             return called(exit_port)
         if exit_port.kind == "localnet" and (next_hop := _rerouted_to(question, leg)):

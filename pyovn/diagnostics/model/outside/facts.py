@@ -59,6 +59,10 @@ class Fact(NamedTuple):
     def key(self) -> tuple[FactKind, object]:
         return self.kind, self.subject
 
+    def is_about_vm(self, port: LogicalPort) -> bool:
+        """Whether it says that the VM on this port has an address, or forwards to it."""
+        return self.kind is FactKind.MACHINE and isinstance(self.subject, tuple) and self.subject[1] == port.name
+
 
 def machine_behind(network: ReadNetwork, address: str, port: LogicalPort, *, is_implied: bool = False) -> Fact:
     if port.kind in MACHINES:
