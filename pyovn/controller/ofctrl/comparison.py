@@ -10,6 +10,7 @@ from pyovn.controller.ofctrl.desired import Content, content_of
 from pyovn.controller.ofctrl.installed import OpenFlowSession
 from pyovn.controller.rule import RuleKey
 from pyovn.logical.tables import Table
+from pyovn.openflow.action import Action, Actions, Clone, DecTtl
 from pyovn.openflow.channel import Channel
 from pyovn.openflow.messages.flow_stats import FlowStats, FlowStatsReply, FlowStatsRequest, format_flow_stats
 from pyovn.openflow.text.match_text import format_match
@@ -77,7 +78,7 @@ class Comparison:
             key = RuleKey(flow.table, flow.priority, flow.match)
             self._missing.discard(key)
             wanted = content_of(self._switch.desired, key)
-            is_equal = wanted == Content(flow.actions, flow.cookie) and not (flow.idle_timeout or flow.hard_timeout)
+            is_equal = wanted is not None and _has_content(flow, wanted)
             if not is_equal and (wanted or flow.table not in LEARNED):
                 self._unexpected[key] = flow
         if not reply.more:
@@ -103,6 +104,25 @@ class Comparison:
         if wanted := content_of(self._switch.desired, key):
             summary["expected"] = _text(FlowStats(key.match, wanted.actions, key.table, key.priority, wanted.cookie))
         return summary
+
+
+def _has_content(flow: FlowStats, wanted: Content) -> bool:
+    if flow.cookie != wanted.cookie or flow.idle_timeout or flow.hard_timeout:
+        return False
+    return flow.actions == wanted.actions or flow.actions == _restored_from_text(wanted.actions)
+
+
+def _restored_from_text(actions: Actions) -> Actions:
+    """The actions after upstream's `ovs-ctl restart`, in which `ovs-ofctl` reads `dec_ttl()` as `dec_ttl`."""
+    restored: list[Action] = []
+    for action in actions:
+        if isinstance(action, Clone):
+            restored.append(Clone(_restored_from_text(action.actions)))
+        elif action == DecTtl(controllers=()):
+            restored.append(DecTtl())
+        else:
+            restored.append(action)
+    return tuple(restored)
 
 
 def _text(flow: FlowStats) -> str:

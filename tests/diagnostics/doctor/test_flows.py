@@ -51,6 +51,16 @@ def test_changed_flow_is_named_and_the_fixes_work(change, fault, is_added):
     assert is_clean(check(lab)) and pings(lab, "10.0.1.3")
 
 
+def test_flows_that_were_saved_and_restored_as_text_are_not_modified():
+    """Upstream's `ovs-ctl restart` does this."""
+    lab = lab_with("lb-add lb 10.0.9.9:53 10.0.1.3:53 udp -- ls-lb-add web lb -- lr-lb-add r1 lb")
+    dump = f"{OFCTL} dump-flows --no-names --no-stats br-int"
+    assert "dec_ttl()" in lab.must("node2", dump)
+    lab.must("node2", f"{dump} >flows && {OFCTL} --bundle replace-flows br-int flows")
+    assert "dec_ttl()" not in lab.must("node2", dump)
+    assert is_clean(check(lab))
+
+
 def test_learned_flows_are_expected():
     lab = lab_with(
         "lb-add lb 10.0.9.9:53 10.0.1.3:53 udp -- ls-lb-add web lb -- set Load_Balancer lb options:affinity_timeout=600"
