@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import os
+import shlex
 import sys
 from collections.abc import Iterator
 
-from pyovn.catalogue.fix import command, line_of
+from pyovn.catalogue.fix import line_of
 from pyovn.diagnostics.tools.doctor.replaced import SCHEMAS
 from pyovn.diagnostics.tools.doctor.services import ovs_ctl
 from pyovn.replacement.files import State
@@ -83,10 +84,10 @@ def _stop_and_start_switch(installation: Installation) -> str:
     `ovs-ctl restart` would save the flows of bridges that are gone, and so delete the new bridges' default flows.
     """
     script = _script(installation, "openvswitch", "ovs-ctl")
-    stop = line_of(command(script, "stop", _OTHER_HALF["ovs-vswitchd"]))
-    start = _with_ovs_ctl(installation, "start", "ovs-vswitchd")
     # `stop` only has to wait. It would complain that the switch no longer answers.
-    return f"{stop} >/dev/null 2>&1 && {start}"
+    stop = f"{shlex.quote(script)} stop --no-ovsdb-server >/dev/null 2>&1"
+    start = _with_ovs_ctl(installation, "start", "ovs-vswitchd")
+    return f"{stop} && {start}"
 
 
 def _leaves_own_datapath(installation: Installation, process: Running) -> bool:
