@@ -30,6 +30,8 @@ def net(shared):
     if changes := list(_differences(rows_of(central), before)):
         _transact(central, changes)
         made.sync()
+        # The physical router may have learned the MAC address of a router that the test has added.
+        made.must("outside", "ip neigh flush all")
 
 
 @pytest.fixture
