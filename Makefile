@@ -11,7 +11,7 @@ BROWSER := chromium
 TESTS ?= tests
 WORKERS ?= 2
 KERNELS ?= 6.1 6.12
-KERNEL_SCRIPTS ?= module ebpf counters oracle
+KERNEL_SCRIPTS ?= module ebpf counters guests oracle
 # The Pythons that `make release-check` tests besides the default one: the one that never frees interned strings, and the newest.
 PYTHONS ?= 3.12 3.14
 CLOUDS ?= $(patsubst tests/clouds/test_%.py,%,$(wildcard tests/clouds/test_*.py))

@@ -62,7 +62,7 @@ COMPILED = {
             "actions counters idle key_fields learning megaflow megaflow_cache overlap packet recirc revalidator "
             "upcalls"
         ),
-        "vswitch/datapath/module": "actions datapath encoding flows key_shapes upcalls",
+        "vswitch/datapath/module": "actions datapath encoding finished_frames flows key_shapes upcalls",
         "vswitch/datapath/ebpf": "action_table actions datapath kernel_flows keys serving slots upcalls",
         "vswitch/host": "rx",
         "vswitch/conntrack": "entry prediction repetition validation",

@@ -92,7 +92,7 @@ def kernel_suites(kernels, modules):
         # Only the newest kernel has the timeouts that the oracle needs.
         is_newest = kernel == kernels[-1]
         oracle = ["oracle"] if is_newest else []
-        for script in ("module", "ebpf", "counters", *oracle):
+        for script in ("module", "ebpf", "counters", "guests", *oracle):
             words = "system-kernels", f"test-kernel-{kernel}", f"KERNEL_SCRIPTS={script}"
             if script == "counters" and is_newest:
                 words += ("GUEST_PROCESSORS=2",)

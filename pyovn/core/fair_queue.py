@@ -36,6 +36,11 @@ class RoundRobin(Generic[Item]):
         self._queues[key].append(item)
         self._length += 1
 
+    def appendleft(self, key: Hashable, item: Item) -> None:
+        """Add an item at the front of its key's queue."""
+        self.append(key, item)
+        self._queues[key].rotate()
+
     def popleft(self) -> Item:
         """Remove and return the oldest item of the next key in round-robin order."""
         key = next(iter(self._queues))

@@ -11,9 +11,11 @@ from functools import lru_cache
 from struct import Struct
 from typing import NamedTuple
 
+from pyovn.packet import slot
 from pyovn.packet.checksum import checksum, ones_sum, pseudo_header
-from pyovn.packet.flow import ETH_MPLS, ETH_MPLS_MULTICAST, ETH_QINQ, ETH_VLAN, TCP, UDP
+from pyovn.packet.flow import ETH_MPLS, ETH_MPLS_MULTICAST, ETH_QINQ, ETH_VLAN, TCP, UDP, Layers, PacketFields
 from pyovn.packet.sctp import crc32c
+from pyovn.packet.tcp import ACK, RST, SYN
 
 # The GSO types of the virtio-net header.
 TCP_V4 = 1
@@ -27,6 +29,10 @@ WHOLE = bytes(HEADER_SIZE)
 
 MIN_PAYLOAD = 8
 MAX_DATAGRAMS = 128
+USUAL_SEGMENTS = 64
+"""The long frames of ordinary traffic have at most this many segments."""
+MAX_SEGMENTS = 2048
+"""ovs-vswitchd cuts no frame into more segments. Linux's smallest usual ones, of 36 bytes, stay below that."""
 
 _NEEDS_CHECKSUM = 1
 _ECN = 0x80
@@ -34,8 +40,10 @@ _GRE = 47
 _GRE_CHECKSUM = 0x80
 _FIN_PSH = 0x09
 _CWR = 0x80
+UNREPEATED_FLAGS = _FIN_PSH | _CWR
+"""The TCP flags of a long frame that only one of its segments gets."""
 CHECKSUM_AT = {TCP: 16, UDP: 6}
-_CRC_AT = 8
+CRC_AT = 8
 """The offset of SCTP's checksum in its header. No other protocol uses this offset, so it identifies a pending CRC."""
 
 _WORD = Struct(">H")
@@ -119,6 +127,27 @@ def is_of(offload: Offload, frame: bytes, protocol: int, l4: int) -> bool:
     return (offload.kind == UDP_SEGMENTS) == (protocol == UDP)
 
 
+def may_stay_pending(offload: Offload, frame: bytes, flow: PacketFields, layers: Layers) -> bool:
+    """Whether a switch may judge a frame before its offloads are finished, because they do not change its fields.
+
+    Segments have the right IP length even if their frame has not, and only the last one keeps FIN and PSH. So a long
+    frame must have a whole transport header, and ordinary flags.
+    """
+    protocol = flow[slot.NW_PROTO]
+    if flow[slot.NW_FRAG] or not is_of(offload, frame, protocol, layers.l4):
+        return False
+    if not offload.kind:
+        return True
+    if protocol == UDP:
+        return layers.l4 + 8 <= layers.end
+    return is_data_segment(flow[slot.TCP_FLAGS])
+
+
+def is_data_segment(tcp_flags: int) -> bool:
+    """Whether these are the flags of a segment that neither opens nor resets a connection."""
+    return tcp_flags & (SYN | RST | ACK) == ACK
+
+
 def is_cut_fine(frame: bytes, offload: Offload) -> bool:
     """Whether the segment size is unreasonably small.
 
@@ -136,23 +165,33 @@ def longest(frame: bytes, offload: Offload) -> int:
     return min(len(frame), _payload_at(frame, offload) + offload.size)
 
 
-def whole_frames(frame: bytes, offload: Offload, limit: int | None = None) -> list[bytes]:
+def count_segments(frame: bytes, offload: Offload) -> int:
+    """The number of frames that `whole_frames` makes."""
+    if not offload.kind:
+        return 1
+    if network_at(frame) + 20 > offload.start:
+        # No IP header fits before the transport header, so the frame cannot be segmented.
+        return 1
+    starts = range(_payload_at(frame, offload), len(frame), offload.size)
+    return max(len(starts), 1)
+
+
+def whole_frames(frame: bytes, offload: Offload, limit: int | None = None, *, first: int = 0) -> list[bytes]:
     """Complete the checksum and segment the frame.
 
-    Returns the frames to put on the wire; with `limit`, at most that many.
+    Returns the frames to put on the wire, from the one with the index `first` on; with `limit`, at most that many.
     """
-    if not offload.kind or len(frame) <= _payload_at(frame, offload) + offload.size:
-        return [completed(frame, offload)]
-    outer = network_at(frame)
-    if outer + 20 > offload.start:
-        # No IP header fits before the transport header, so the frame cannot be segmented.
-        return [completed(frame, offload)]
+    count = count_segments(frame, offload)
+    if count == 1:
+        return [] if first else [completed(frame, offload)]
 
+    numbers = range(first, count)[:limit]
+    outer = network_at(frame)
     inner = _inner_network_at(frame, outer, offload.start)
-    segments = _segments(frame, offload, inner, limit)
+    segments = _segments(frame, offload, inner, numbers)
     if inner == outer:
         return segments
-    return [_with_outer_headers(segment, outer, number) for number, segment in enumerate(segments)]
+    return [_with_outer_headers(segment, outer, number) for number, segment in zip(numbers, segments)]
 
 
 def _inner_network_at(frame: bytes, outer: int, l4: int) -> int:
@@ -251,11 +290,11 @@ def completed(frame: bytes, offload: Offload) -> bytes:
     """Complete the checksum: the field already holds the pseudo-header's sum."""
     start, offset, _, _ = offload
     at = start + offset
-    end = at + (4 if offset == _CRC_AT else 2)
+    end = at + (4 if offset == CRC_AT else 2)
     if end > len(frame):
         return frame
 
-    if offset == _CRC_AT:
+    if offset == CRC_AT:
         with_zero_crc = frame[start:at] + bytes(4) + frame[end:]
         field = crc32c(with_zero_crc).to_bytes(4, "little")
     else:
@@ -263,8 +302,8 @@ def completed(frame: bytes, offload: Offload) -> bytes:
     return frame[:at] + field + frame[end:]
 
 
-def _segments(frame: bytes, offload: Offload, l3: int, limit: int | None) -> list[bytes]:
-    """The segments of a long frame, each with `size` bytes of payload; `l3` is the offset of their IP header.
+def _segments(frame: bytes, offload: Offload, l3: int, numbers: range) -> list[bytes]:
+    """Some segments of a long frame, each with `size` bytes of payload; `l3` is the offset of their IP header.
 
     One copy of the headers serves as the template for all segments. The bytes that they share are summed only once,
     and each segment adds its own fields and payload to these sums.
@@ -300,8 +339,8 @@ def _segments(frame: bytes, offload: Offload, l3: int, limit: int | None) -> lis
 
     segments = []
     l4_header_size = payload_at - l4
-    starts = range(payload_at, len(frame), size)
-    for number, start in enumerate(starts[:limit]):
+    for number in numbers:
+        start = payload_at + number * size
         payload = frame[start : start + size]
         length = l4_header_size + len(payload)
 

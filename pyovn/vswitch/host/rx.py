@@ -26,6 +26,7 @@ from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.core.fair_queue import RoundRobin
 from pyovn.core.machine import NEVER
+from pyovn.packet.offload import USUAL_SEGMENTS
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.linux.netdev import NetdevError, packet_age
 from pyovn.vswitch.effects import Datagram, OffloadedFrame
@@ -181,6 +182,11 @@ class Intake:
         queue, packets = self._upcalls[port]
         packets.append(destination, upcall)
         self._waiting.add(queue)
+
+    def put_back(self, port: int, destination: Hashable, upcall: Any) -> None:
+        """Return an upcall that is being served to the front of its destination's queue, because it has more work."""
+        _, packets = self._upcalls[port]
+        packets.appendleft(destination, upcall)
 
     def backlog(self, port: int, destination: Hashable) -> tuple[int, int]:
         """The number of waiting upcalls of a port, and of those with one destination."""
@@ -434,11 +440,12 @@ class Intake:
                 packets.popleft()
         serve = queue.serve
         while packets:
+            packet = packets.popleft()
             if serve is None:
-                switch.receive(name, packets.popleft(), now)
+                switch.receive(name, packet, now)
             else:
-                serve(packets.popleft(), now)
-            if packets and clock() >= end:
+                serve(packet, now)
+            if packets and (clock() >= end or _is_costly_to_send(packet)):
                 break
         self._carry_out()
         if not packets:
@@ -446,3 +453,11 @@ class Intake:
         ended = clock()
         queue.served_s = max(queue.served_s, self._min_served_s) + ended - now
         return ended
+
+
+def _is_costly_to_send(packet: object) -> bool:
+    """Whether the kernel may have to cut a frame into very many segments. The clock shows that only after the slice."""
+    if not isinstance(packet, OffloadedFrame):
+        return False
+    frame, offload = packet
+    return 0 < offload.size * USUAL_SEGMENTS < len(frame)

@@ -30,7 +30,7 @@ from tests.kernels.counters.frames import without_fragment_id, without_random_fi
 
 UPSTREAM = Path(os.environ.get("PYOVN_REFERENCE") or DEBIAN)
 THEIRS = "Open vSwitch"
-DESCRIPTIONS = {"module": "Linux's openvswitch module", "ebpf": "eBPF"}
+DESCRIPTIONS = {"module": "Linux's openvswitch module", "ebpf": "eBPF", "python": "Python"}
 PORTS = ("p1", "p2", "p3")
 TUNNELS = {"geneve": 11, "vxlan": 12, "gre": 13}
 WIRE = "wire"
@@ -61,7 +61,7 @@ class Switch:
         self.namespace = namespace
         self.folder = folder
         self.kind = kind
-        self.provider = "ebpf" if kind == "ebpf" else "auto"
+        self.provider = kind if kind in ("ebpf", "python") else "auto"
         self.daemon = None
         self._server = None
         folder.mkdir(exist_ok=True)
@@ -145,9 +145,11 @@ def _end(process, how=signal.SIGTERM):
 class Host(Switch):
     """A switch in a namespace of its own, with one bridge that has `PORTS` and `TUNNELS`."""
 
-    def __init__(self, folder, kind):
-        if os.geteuid() or not Path("/sys/module/openvswitch").exists() or not UPSTREAM.exists():
-            pytest.skip("needs root, Open vSwitch and its kernel module: see tests/kernels/run.sh")
+    def __init__(self, folder, kind, *, needs_module=True):
+        if os.geteuid() or not UPSTREAM.exists():
+            pytest.skip("needs root and Open vSwitch")
+        if needs_module and not Path("/sys/module/openvswitch").exists():
+            pytest.skip("needs the kernel module of Open vSwitch: see tests/kernels/run.sh")
         self._name = f"pyovn-counters-{os.getpid()}-{next(_numbers)}"
         subprocess.run(["ip", "netns", "add", self._name], check=True)
         super().__init__(f"/run/netns/{self._name}", folder, kind)
@@ -217,7 +219,11 @@ class Host(Switch):
         return results
 
     def settle(self):
-        """Wait until the switch has nothing to do, and return the frames that it has sent."""
+        """Wait until the switch has nothing to do, and return the sorted (port, frame) pairs that it has sent."""
+        return sorted(self.settle_in_order())
+
+    def settle_in_order(self):
+        """Like `settle`, but the frames of each port are in the order of their arrival."""
         arrivals = []
         quiet = 0
 
@@ -230,7 +236,7 @@ class Host(Switch):
             return quiet == 2
 
         until(has_settled)
-        return sorted(arrivals)
+        return arrivals
 
     def _states(self):
         """The scheduler's states of the switch's threads. An upcall makes one runnable at once."""
@@ -264,7 +270,7 @@ class Host(Switch):
                 self.icmp_errors += 1
 
     @contextmanager
-    def paused(self):
+    def stopped(self):
         """Stop the switch for a moment, so that only the kernel forwards."""
         self.daemon.send_signal(signal.SIGSTOP)
         try:
@@ -272,6 +278,12 @@ class Host(Switch):
             yield
         finally:
             self.daemon.send_signal(signal.SIGCONT)
+
+    @contextmanager
+    def paused(self):
+        """Like `stopped`, and discard the frames that the switch sends when it continues."""
+        with self.stopped():
+            yield
         self.settle()
 
     def by_kernel(self, port, frames):

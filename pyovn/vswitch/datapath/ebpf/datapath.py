@@ -26,7 +26,7 @@ from pyovn.openflow.message import MeterFlag
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_QINQ, ETH_VLAN, SCTP, TAGS, PacketFields
 from pyovn.packet.fragmentation import fragment
-from pyovn.packet.offload import whole_frames
+from pyovn.packet.offload import may_stay_pending
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.datapath.actions import Clone, Controller, DpAction, Meter, Output, TunnelOutput
 from pyovn.vswitch.datapath.ebpf import keys
@@ -54,6 +54,7 @@ log = logging.getLogger("bridge")
 TABLE_FULL = counter("ebpf_flow_table_full", "dpif_flow_put_error")
 STALE = counter("ebpf_drop_stale_upcall")
 REFUSED = counter("ebpf_drop_execute_refused", "dpif_execute_error")
+MISPLACED = counter("ebpf_drop_misplaced_segmentation", "datapath_drop_rx_invalid_packet")
 NARROWED = counter("ebpf_flow_narrowed")
 GROWING = counter("ebpf_flow_table_growing", "dpif_flow_put_error")
 RESERVED_MASKS = 32
@@ -455,8 +456,10 @@ class EbpfDatapath:
     def take(self, upcall: Upcall, now: float) -> list[DpPacket]:
         """Convert an upcall to packets for the slow path.
 
-        There are none if the upcall only asks ovs-vswitchd to execute an action.
+        There are none if the upcall only asks ovs-vswitchd to execute an action. While `upcall.has_more`, the next call
+        continues with further segments.
         """
+        upcall.has_more = False
         key = upcall.key
         step = self._actions.steps.get(upcall.action) if upcall.action else None
         port = self._kernel.names.get(upcall.port)
@@ -464,6 +467,14 @@ class EbpfDatapath:
         is_stale = upcall.action and (step is None or time.monotonic_ns() - upcall.sent_ns > REST_S * 1e9)
         if is_stale or not upcall.frame or port is None or keys.GENERATION.read(key) != self._generation:
             STALE.count += 1
+            return []
+        if upcall.reason == Reason.UPCALL_OFFLOAD:
+            # The eBPF program parses the finished frames, and begins their first pass.
+            for frame in upcall.next_frames():
+                self._upcalls.execute(frame, key, 0)
+            return []
+        if _has_misplaced_segmentation(upcall):
+            MISPLACED.count += 1
             return []
         if upcall.reason not in _FOR_THE_SLOW_PATH:
             self._execute_for_kernel(upcall, step, now)
@@ -566,11 +577,21 @@ def _differs_from_frame(flow: PacketFields) -> bool:
 
 
 def _frames_of(upcall: Upcall, step: Step | None) -> list[bytes]:
-    """The segments of an upcall's frame. If the controller's meter counts packets, it has admitted only the first."""
-    if upcall.offload is None:
-        return [upcall.frame]
+    """The next segments of an upcall's frame. A controller's meter that counts packets admits only the first."""
     is_counted = step is not None and isinstance(step.subject, MeterState) and step.subject.flags & MeterFlag.PKTPS
-    return whole_frames(upcall.frame, upcall.offload, 1 if is_counted else None)
+    return upcall.next_frames(only_first=bool(is_counted))
+
+
+def _has_misplaced_segmentation(upcall: Upcall) -> bool:
+    """Whether the sender has declared a transport header in another place than the key's.
+
+    The eBPF program cannot see that, and only newer kernels drop such a frame.
+    """
+    offload = upcall.offload
+    if offload is None or not offload.kind:
+        return False
+    packet = Packet(upcall.frame, vlan_limit=2)
+    return not may_stay_pending(offload, upcall.frame, packet.flow, packet.layers)
 
 
 def _next_size(slots: int, limit: int) -> int:

@@ -22,7 +22,7 @@ from pyovn.runtime.linux.bpf_loader import Maps
 from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.vswitch.datapath.ebpf.compiled_programs import compiled
 from pyovn.vswitch.datapath.ebpf.fragments import KernelFragments
-from pyovn.vswitch.datapath.ebpf.program import programs, upcall, upkeep
+from pyovn.vswitch.datapath.ebpf.program import programs, upkeep
 from pyovn.vswitch.datapath.ebpf.program.actions import ACTIONS
 from pyovn.vswitch.datapath.ebpf.program.connections import (
     CONNECTION_INDEX,
@@ -58,6 +58,8 @@ Increment it when the layout or meaning of any map changes, unless zeros are val
 PROGRAMS = (programs.receive, upkeep.upkeep)
 RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
 """The version of the running kernel."""
+_UPCALL_QUEUE_LENGTH = 32767
+"""The most that Linux allows. It cuts some long frames before it queues them, so one upcall can take many places."""
 ACTIONS_PER_FLOW = 4
 """The ratio between the tables of actions and of flows, at their first and at their largest size."""
 
@@ -170,7 +172,7 @@ class Kernel:
 
     def _use_upcall_tap(self) -> None:
         netdev.silence(UPCALL_TAP_NAME)
-        netdev.set_queue_length(UPCALL_TAP_NAME, upcall.UPCALLS.length)
+        netdev.set_queue_length(UPCALL_TAP_NAME, _UPCALL_QUEUE_LENGTH)
         netdev.set_up(UPCALL_TAP_NAME)
         self.settings.upcall_tap = netdev.must_read_link(UPCALL_TAP_NAME).ifindex
         self.attach(self.settings.upcall_tap, Role(UPCALL_TAP))

@@ -32,6 +32,7 @@ from pyovn.vswitch.model.ofproto import count_lost
 
 _PART_OF = {
     Reason.DROP_RUNT: ("datapath_drop_rx_invalid_packet",),
+    Reason.DROP_OFFLOAD: ("datapath_drop_rx_invalid_packet",),
     Reason.DROP_NO_PORT: ("datapath_drop_invalid_port",),
     Reason.DROP_METER: ("datapath_drop_meter",),
     Reason.DROP_CONNTRACK_FULL: ("conntrack_full",),

@@ -8,6 +8,7 @@ from typing import final
 
 from pyovn.core.failure import log_skipped
 from pyovn.vswitch.datapath.ebpf.datapath import EbpfDatapath
+from pyovn.vswitch.datapath.ebpf.program.upcall import cost_of
 from pyovn.vswitch.datapath.ebpf.upcalls import Upcall, Upcalls
 from pyovn.vswitch.host.provider import ProviderContext
 from pyovn.vswitch.host.rx import URGENT, Serve
@@ -31,24 +32,31 @@ class UpcallServer:
         """Queue the upcalls that wait on the TAP device. Raises `NetdevError` if that device was deleted."""
         serve: Serve = self._serve
         for upcall in self._upcalls.read():
-            queue = URGENT if upcall.is_urgent else upcall.port
-            self._intake.put(queue, upcall.destination, upcall, serve)
+            self._intake.put(_queue_of(upcall), upcall.destination, upcall, serve)
 
     def _serve(self, upcall: Upcall, now: float) -> None:
-        """Pass an upcall's packets to the switch, and return its cost to its budget in the kernel."""
+        """Pass an upcall's packets to the switch. After the last one, return its cost to its budget in the kernel."""
         lost_before = self._ofproto.lost
         upcalls = self._upcalls
-        upcalls.refund(upcall, upcall.cost)
         try:
             for packet in self._datapath.take(upcall, now):
                 self._receive(packet.port or None, packet, now)
         except Exception as error:
             log_skipped("a packet from the kernel", error)
-        upcalls.note_served(upcall)
+        if upcall.has_more:
+            self._intake.put_back(_queue_of(upcall), upcall.destination, upcall)
+        else:
+            upcalls.refund(upcall, upcall.cost)
+            upcalls.note_served(upcall)
         if self._datapath.is_crowded():
             self._grow()
 
-        # The switch had no room for the packet. Withhold a unit of the budget for a while, to slow the sender down.
+        # The switch had no room for some packets. Withhold their cost for a while, to slow the sender down.
         if self._ofproto.lost != lost_before:
-            upcalls.refund(upcall, -1)
-            self._intake.hold(partial(upcalls.refund, upcall, 1))
+            withheld = cost_of(0, self._ofproto.lost - lost_before)
+            upcalls.refund(upcall, -withheld)
+            self._intake.hold(partial(upcalls.refund, upcall, withheld))
+
+
+def _queue_of(upcall: Upcall) -> int:
+    return URGENT if upcall.is_urgent else upcall.port

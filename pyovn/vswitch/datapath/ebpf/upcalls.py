@@ -58,8 +58,9 @@ class Upcall:
 
     def __init__(self, ticket: bytes) -> None:
         self.sent_ns = int(read_u64_le(ticket, 0))
-        self.reason = int(read_u64_le(ticket, 8))
+        self.reason = int(read_u32_le(ticket, 8))
         """A `Reason`."""
+        self.segments = int(read_u32_le(ticket, 12))
         self.datagram = int(read_u32_le(ticket, 16))
         self.rest = int(read_u32_le(ticket, 20))
         self.destination = int(read_u64_le(ticket, 24))
@@ -75,6 +76,20 @@ class Upcall:
         """The amount charged against the limits on pending upcalls. If the kernel split a frame, its first part carries
         the whole cost.
         """
+        self.has_more = False
+        """Whether the last call of `next_frames` has left segments."""
+        self._next_segment = 0
+
+    def next_frames(self, *, only_first: bool = False) -> list[bytes]:
+        """Finish the frame's offloads. More than the usual number of segments need several calls."""
+        if self.offload is None:
+            return [self.frame]
+        if only_first:
+            return offloads.whole_frames(self.frame, self.offload, 1)
+        frames = offloads.whole_frames(self.frame, self.offload, offloads.USUAL_SEGMENTS, first=self._next_segment)
+        self._next_segment += len(frames)
+        self.has_more = self._next_segment < offloads.count_segments(self.frame, self.offload)
+        return frames
 
 
 @final
@@ -168,7 +183,7 @@ class Upcalls:
             if not data.startswith(_NO_OFFLOADS):
                 header = offloads.shortened(data[:_FRAME_AT], _TAG_SIZE)
                 new.frame, new.offload = offloads.read(header, new.frame)
-            new.cost = upcall.cost_of(new.rest) if self._is_first(number) else 0
+            new.cost = upcall.cost_of(new.rest, new.segments) if self._is_first(number) else 0
             if new.rest:
                 new.frame = self._reassembled(new)
             if new.action:
@@ -231,7 +246,7 @@ class Upcalls:
             if sent_ns <= until_ns:
                 lost = self._tickets.read(number)
                 ports.append(lost.port)
-                self.refund(lost, upcall.cost_of(lost.rest))
+                self.refund(lost, upcall.cost_of(lost.rest, lost.segments))
                 self._tickets.free(number)
         return ports
 

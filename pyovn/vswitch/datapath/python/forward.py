@@ -10,7 +10,7 @@ from pyovn.packet import slot
 from pyovn.packet.fragmentation import fragment
 from pyovn.packet.gro import coalesce
 from pyovn.packet.infer_offload import is_one_packet, left_open
-from pyovn.packet.offload import Offload, is_cut_fine, is_of, whole_frames
+from pyovn.packet.offload import MAX_SEGMENTS, Offload, is_cut_fine, may_stay_pending, whole_frames
 from pyovn.packet.packet import MPLS_TYPES, Packet
 from pyovn.vswitch.conntrack import fragments
 from pyovn.vswitch.conntrack import table as conntrack
@@ -72,7 +72,7 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
     if port.config and port.send_only:
         port.rx_dropped += 1
         return
-    if len(frame) < MIN_FRAME or (offload is not None and offload.kind and is_cut_fine(frame, offload)):
+    if len(frame) < MIN_FRAME or (offload is not None and offload.kind and _is_cut_too_fine(frame, offload)):
         RUNTS.count += 1
         port.rx_errors += 1
         return
@@ -86,9 +86,8 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
     if key and dp.cache.forward_by_pattern(dp.conntrack, port, ingress.entries, (key, frame, offload), now):
         return
     packet = Packet(frame, 0, dp.ofproto.vlan_limit, offload)
-    if offload is not None and not is_of(offload, frame, packet.flow[slot.NW_PROTO], packet.layers.l4):
-        # The offload offsets do not point at the transport checksum. Finish the offload now, or it could later
-        # overwrite headers that the megaflows have checked.
+    if offload is not None and not may_stay_pending(offload, frame, packet.flow, packet.layers):
+        # Finish the offloads now, or they could later change headers that the megaflows have checked.
         for whole in whole_frames(frame, offload):
             receive_frame(dp, interface, whole, now)
         return
@@ -97,6 +96,10 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
     if port.monitor is not None and liveness.receive_frame(dp.ofproto.liveness, port.monitor, frame, 0, now):
         return
     _by_megaflows(dp, ingress, packet, key, now)
+
+
+def _is_cut_too_fine(frame: bytes, offload: Offload) -> bool:
+    return len(frame) > MAX_SEGMENTS * offload.size or is_cut_fine(frame, offload)
 
 
 def receive_alike(dp: DatapathState, interface: str, frames: Sequence[bytes | OffloadedFrame], now: float) -> int:
@@ -174,7 +177,7 @@ def _receive_inner(
         port.rx_packets += 1
         return
     packet = Packet(frame, 0, dp.ofproto.vlan_limit, offload)
-    if offload is not None and not is_of(offload, frame, packet.flow[slot.NW_PROTO], packet.layers.l4):
+    if offload is not None and not may_stay_pending(offload, frame, packet.flow, packet.layers):
         for whole in whole_frames(frame, offload):
             _receive_inner(dp, datagram, arrival, whole, None, now=now)
         return

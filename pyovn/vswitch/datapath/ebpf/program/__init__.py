@@ -9,6 +9,7 @@ connections.
 - `programs`: the entry point and the main loop
 - `key`, `headers`, `skb`: the flow key, protocol headers, and the kernel's packet buffer
 - `parse`, `rewrite`: from frame to key, and from key to frame
+- `offloads`: the check that a pending checksum or segmentation cannot change the key
 - `flow_table`: megaflows and their masks
 - `actions`, `meter`, `choice`: actions, meters, and the bucket choice of select groups
 - `conntrack`, `nat`, `validation`: the `ct` action, NAT, and the checks of checksums, lengths and flags

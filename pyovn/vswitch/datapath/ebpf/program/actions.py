@@ -166,7 +166,9 @@ def _rare_step(skb: Skb, packet: Packet, action: Action, index: int) -> int:
             packet.current.action = ACTIONS[action.next].next if action.other else 0
     elif kind in (Kind.USERSPACE, Kind.PROTOCOL):
         if random32() >= action.other:
-            _upcall(skb, packet, Reason.UPCALL_USERSPACE if kind == Kind.USERSPACE else Reason.UPCALL_PROTOCOL, index)
+            make_upcall(
+                skb, packet, Reason.UPCALL_USERSPACE if kind == Kind.USERSPACE else Reason.UPCALL_PROTOCOL, index
+            )
     elif kind == Kind.PUSH_VLAN:
         return _push_vlan(key.headers, action.number)
     elif kind == Kind.POP_VLAN:
@@ -181,7 +183,7 @@ def recirculate(skb: Skb, packet: Packet) -> int:
         return GO_ON
     if packet.current.key.generation != SETTINGS[0].generation:
         return drop(Reason.DROP_INHERITED_MISS)
-    _upcall(skb, packet, Reason.UPCALL_MISS, 0)
+    make_upcall(skb, packet, Reason.UPCALL_MISS, 0)
     return STOP
 
 
@@ -233,7 +235,8 @@ def _finish_frame(skb: Skb, packet: Packet) -> bool:
 
 
 @separate
-def _upcall(skb: Skb, packet: Packet, reason: int, index: int) -> int:
+def make_upcall(skb: Skb, packet: Packet, reason: int, index: int) -> int:
+    """Send a copy of the packet to ovs-vswitchd. `index` is the action that asks for this, or 0."""
     if not _finish_frame(skb, packet):
         return drop(Reason.DROP_REWRITE_FAILED)
     if reason != Reason.UPCALL_PROTOCOL or not divert(skb, packet, ACTIONS[index].number):
@@ -277,7 +280,7 @@ def _output_fragment(skb: Skb, packet: Packet, action: Action, index: int) -> in
     """
     if not packet.cut_at:
         if packet.datagram == NOWHERE or lacks_sctp_ports(packet):
-            return _upcall(skb, packet, Reason.UPCALL_REFRAGMENT, index)
+            return make_upcall(skb, packet, Reason.UPCALL_REFRAGMENT, index)
         if not _finish_frame(skb, packet) or not fragments.keep_head(skb, packet):
             return drop(Reason.DROP_REWRITE_FAILED)
     is_cut = fragments.become_fragment(skb, packet)
@@ -295,15 +298,15 @@ def _output_fragment(skb: Skb, packet: Packet, action: Action, index: int) -> in
 @separate
 def _output(skb: Skb, packet: Packet, action: Action, index: int) -> int:
     if lacks_sctp_ports(packet):
-        return _upcall(skb, packet, Reason.UPCALL_SCTP_CHECKSUM, index)
+        return make_upcall(skb, packet, Reason.UPCALL_SCTP_CHECKSUM, index)
     skb.mark = packet.current.key.pkt_mark
     skb.priority = action.other
     port = PORTS[action.number]
     if action.kind == Kind.TUNNEL:
         outcome = _tunnel(skb, packet, view(action.arguments, Encap), port.ifindex)
-        return _upcall(skb, packet, Reason.UPCALL_TUNNEL, index) if outcome == AGAIN else outcome
+        return make_upcall(skb, packet, Reason.UPCALL_TUNNEL, index) if outcome == AGAIN else outcome
     if port.ifindex == BY_DAEMON:
-        return _upcall(skb, packet, Reason.UPCALL_TAP, index)
+        return make_upcall(skb, packet, Reason.UPCALL_TAP, index)
     if not port.ifindex:
         count(Reason.DROP_NO_PORT)
         return GO_ON

@@ -50,6 +50,10 @@ class Reason(IntEnum):
     """A fragment whose datagram was not completed in time. It is counted when its reassembly buffer is reused."""
     CONNTRACK_EVICTED = auto()
     CONNTRACK_BAD_CHECKSUM = auto()
+    UPCALL_OFFLOAD = auto()
+    """The offloads of a frame are unusual, so ovs-vswitchd finishes them before any flow sees the frame."""
+    DROP_OFFLOAD = auto()
+    """A frame's checksum would overwrite a header, or its segments would be too small."""
 
 
 COUNTERS = Array("counters", Atomic, 64)

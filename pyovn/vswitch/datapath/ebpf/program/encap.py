@@ -23,12 +23,21 @@ from pyovn.ebpf.language import (
     view,
 )
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, UDP
-from pyovn.vswitch.datapath.ebpf.program.headers import Ethernet, Ipv4, Ipv6, Udp
+from pyovn.vswitch.datapath.ebpf.program.headers import Ethernet, Ipv4, Ipv6, Short, Udp
 from pyovn.vswitch.datapath.ebpf.program.key import MAX_OPTION_BYTES, Address, Options, Packet, Tunnel, Tuple
 from pyovn.vswitch.datapath.ebpf.program.parse import parse
 from pyovn.vswitch.datapath.ebpf.program.rewrite import fold, sum_of_header
 from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
-from pyovn.vswitch.datapath.ebpf.program.skb import RECOMPUTE_CSUM, Skb
+from pyovn.vswitch.datapath.ebpf.program.skb import (
+    AFTER_MAC,
+    INNER_IPV4,
+    INNER_IPV6,
+    KEEP_GSO_SIZE,
+    OUTER_IPV4,
+    OUTER_IPV6,
+    RECOMPUTE_CSUM,
+    Skb,
+)
 
 MAX_PATHS = 1 << 14
 _DEFAULT_TTL = 64
@@ -41,14 +50,6 @@ _CE = 3
 GENEVE_OAM = 0x80
 _TRANSPARENT_ETHERNET = 0x6558
 _VXLAN_HAS_VNI = 0x0800
-
-_AFTER_MAC = 1
-_KEEP_GSO_SIZE = 1
-
-_OUTER_IPV4 = 1 << 1
-_OUTER_IPV6 = 1 << 2
-_INNER_IPV4 = 1 << 7
-_INNER_IPV6 = 1 << 8
 
 _UDP_AND_ETHERNET = 1 << 4 | 1 << 6 | sizeof(Ethernet) << 56
 """The flags for `adjust_room`."""
@@ -131,8 +132,8 @@ def encapsulate(skb: Skb, packet: Packet, encap: Encap, src: Address, source_por
     size = overhead(encap)
     is_ipv4 = encap.ends.family == 4
     if packet.layers.l2 != size or encap.ends.family != packet.current.key.tunnel.family:
-        flags = _UDP_AND_ETHERNET | _KEEP_GSO_SIZE | (_OUTER_IPV4 if is_ipv4 else _OUTER_IPV6)
-        if not decapsulate(skb, packet) or skb.adjust_room(size, _AFTER_MAC, flags):
+        flags = _UDP_AND_ETHERNET | KEEP_GSO_SIZE | (OUTER_IPV4 if is_ipv4 else OUTER_IPV6)
+        if not decapsulate(skb, packet) or skb.adjust_room(size, AFTER_MAC, flags):
             return False
     at = sizeof(Ethernet) + (sizeof(Ipv4) if is_ipv4 else sizeof(Ipv6))
     length = skb.length - at
@@ -175,13 +176,23 @@ def decapsulate(skb: Skb, packet: Packet) -> bool:
     if family == packet.current.key.tunnel.family:
         flags = 0
     elif family == 4:
-        flags = _INNER_IPV4
+        flags = INNER_IPV4
     else:
-        flags = _INNER_IPV6
-    if skb.adjust_room(-packet.layers.l2, _AFTER_MAC, flags | _KEEP_GSO_SIZE):
+        flags = INNER_IPV6
+    if skb.adjust_room(-packet.layers.l2, AFTER_MAC, flags | KEEP_GSO_SIZE):
         return False
     packet.layers.l2 = 0
     return not skb.store_bytes(0, packet.wire, sizeof(Ethernet), 0)
+
+
+def has_outer_checksum(skb: Skb, packet: Packet) -> bool:
+    """Whether the frame still has the tunnel headers that it arrived with, and these have a UDP checksum."""
+    if not packet.layers.l2:
+        return False
+    checksum = Short()
+    udp_end = packet.layers.l2 - packet.current.key.tunnel.option_bytes - _FIXED
+    skb.load_bytes(udp_end - sizeof(checksum), checksum, sizeof(checksum))
+    return checksum.value != 0
 
 
 @separate

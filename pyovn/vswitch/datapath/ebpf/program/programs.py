@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pyovn.ebpf.language import PerCpu, clear, coarse_ns, separate, sizeof, swap16
-from pyovn.vswitch.datapath.ebpf.program import encap, fragments, tunnel_devices
-from pyovn.vswitch.datapath.ebpf.program.actions import recirculate, step
+from pyovn.vswitch.datapath.ebpf.program import encap, fragments, offloads, tunnel_devices
+from pyovn.vswitch.datapath.ebpf.program.actions import make_upcall, recirculate, step
 from pyovn.vswitch.datapath.ebpf.program.connections import NOWHERE
 from pyovn.vswitch.datapath.ebpf.program.counters import GO_ON, REDIRECT, REDIRECT_NEIGHBOR, STOP, Reason, drop
 from pyovn.vswitch.datapath.ebpf.program.flow_table import look_up
@@ -48,8 +48,10 @@ def receive(skb: Skb) -> int:
         return NEXT_PROGRAM
     role = DEVICES.get(Device(skb.ingress_ifindex))
     # The two ifindexes differ only at the egress of the upcall TAP device, to which nftables forwards the frames of
-    # ports with other tools' filters, and `_share` sends its copies.
+    # ports with other tools' filters, and to which `_share` and `offloads` send copies.
     is_late = skb.ifindex != skb.ingress_ifindex
+    if is_late and offloads.answer_trial(skb):
+        return SHOT
     if role is None:
         return SHOT if is_late else NEXT_PROGRAM
     if role.kind in (SHARED_PORT, MACVLAN_PORT):
@@ -91,14 +93,26 @@ def _arrive(skb: Skb, packet: Packet, kind: int, port: int) -> int:
     if kind in (UNDERLAY, IP_UNDERLAY):
         link_size = sizeof(Ethernet) if kind == UNDERLAY else 0
         if encap.parse_tunnel(skb, packet, link_size):
-            return _begin(skb, packet)
+            return _admit(skb, packet)
         return NEXT_PROGRAM
     if _is_for_vlan_device(skb):
         return NEXT_PROGRAM
     if kind == TUNNEL_DEVICE and not tunnel_devices.read_outer(skb, packet):
         return drop(Reason.DROP_TUNNEL_OPTIONS)
     key.in_port = port
-    return _begin(skb, packet) if parse(skb, packet) else drop(Reason.DROP_RUNT)
+    return _admit(skb, packet) if parse(skb, packet) else drop(Reason.DROP_RUNT)
+
+
+def _admit(skb: Skb, packet: Packet) -> int:
+    """Start the first pass of a frame from a port or a tunnel, unless its offloads could still change its headers."""
+    result = offloads.check(skb, packet)
+    if result == offloads.HARMLESS:
+        return _begin(skb, packet)
+    if result == offloads.INVALID:
+        return drop(Reason.DROP_OFFLOAD)
+    packet.current.key.generation = SETTINGS[0].generation
+    make_upcall(skb, packet, Reason.UPCALL_OFFLOAD, 0)
+    return STOP
 
 
 def _reset(packet: Packet) -> None:

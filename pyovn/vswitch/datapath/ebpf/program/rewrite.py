@@ -45,6 +45,13 @@ def sum_of_address(address: Address) -> int:
     return at[0] + at[1] + at[2] + at[3]
 
 
+def sum_of_pseudo_header(packet: Packet) -> int:
+    """The folded sum of the frame's pseudo-header. A sender with checksum offload writes it into the checksum field."""
+    ends = packet.wire.ends
+    length = packet.layers.end - packet.layers.l4
+    return fold(sum_of_address(ends.src) + sum_of_address(ends.dst) + swap16(ends.protocol) + swap16(length))
+
+
 def _change(old: int, new: int) -> int:
     return fold((fold(old) ^ 0xFFFF) + new)
 

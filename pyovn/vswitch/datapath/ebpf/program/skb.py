@@ -17,8 +17,21 @@ RECOMPUTE_CSUM = 1
 PSEUDO_HEADER = 0x10
 ZERO_IS_NONE = 0x20
 
+# The mode and the flags of `adjust_room`.
+AFTER_MAC = 1
+KEEP_GSO_SIZE = 1
+OUTER_IPV4 = 1 << 1
+OUTER_IPV6 = 1 << 2
+INNER_IPV4 = 1 << 7
+INNER_IPV6 = 1 << 8
+
 QUERY_LEVEL = 0
 """The request that makes `csum_level` return the number of checksums that the network card has verified, minus one."""
+RAISE_LEVEL = 1
+"""The request that marks one more checksum as verified."""
+
+MAX_SUMMED = 512
+"""The most bytes that `csum_diff` sums in one call."""
 
 
 class Quad(Struct):
@@ -123,7 +136,7 @@ class Skb(Context):
 def csum_diff(old: int, old_size: int, new: Struct, new_size: int, seed: int) -> int:
     """With `old` and `old_size` 0, the ones' complement sum of `new`.
 
-    Its size must be a multiple of 4, and at most 512 bytes.
+    Its size must be a multiple of 4, and at most `MAX_SUMMED`.
     """
     raise NotImplementedError
 

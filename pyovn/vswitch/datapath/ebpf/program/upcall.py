@@ -1,9 +1,9 @@
 """Upcalls: the path to ovs-vswitchd ("the daemon") and back through the upcall TAP device.
 
 A frame on that device has an outer VLAN tag whose 16 bits are the index of a *ticket*, an entry in shared memory that
-holds the packet's metadata. Each input port has a limit on waiting upcalls, its *budget*, which the packets'
-destinations share. So a flood cannot starve other ports, or other VMs behind the same port. BFD, LACP and the spanning
-tree protocols have their own budget and tickets.
+holds the packet's metadata. Each input port has a limit on the work of its waiting upcalls, its *budget*, which the
+packets' destinations share. So a flood cannot starve other ports, or other VMs behind the same port. BFD, LACP and the
+spanning tree protocols have their own budget and tickets.
 """
 
 from __future__ import annotations
@@ -28,6 +28,8 @@ _LOAN_COST = 8
 """The cost of an upcall that borrows a reassembly buffer, chosen so that one destination borrows at most a quarter of
 the buffers.
 """
+SEGMENTS_PER_COST = 8
+"""A long frame costs one unit for this many segments, because the daemon handles each segment by itself."""
 _TRIES = 32
 
 
@@ -36,8 +38,10 @@ class Ticket(Struct):
 
     taken: Atomic
     """The time when the ticket was taken, or 0 if it is free. ovs-vswitchd clears it."""
-    reason: i64
+    reason: u32
     """In an upcall, a `Reason`. For an injected frame, whether to stop after one action."""
+    segments: u32
+    """In an upcall, about how many segments a long frame has. 0 for other frames."""
     datagram: u32
     rest: u32
     """In an upcall, the number of final bytes of the packet that are in reassembly buffer `datagram`, which is lent to
@@ -89,13 +93,17 @@ def send_up(skb: Skb, packet: Packet, reason: int, action: int) -> None:
     is_urgent = reason == Reason.UPCALL_PROTOCOL
     backlog = URGENT[0] if is_urgent else PORTS[packet.current.key.in_port].backlog
     destination = _destination_of(packet.current.key)
-    if not has_room(_waiting(backlog), _waiting(DESTINATIONS[destination])):
+    segments = _segments_of(skb)
+    # The last unit of the cost must fit too.
+    further = cost_of(packet.layers.rest, segments) - 1
+    if not has_room(_waiting(backlog) + further, _waiting(DESTINATIONS[destination]) + further):
         _count_lost(packet.current.key, Reason.LOST_OVER_BUDGET)
         return
     number = _take_ticket(packet.now, is_urgent)
     if number != NO_TICKET:
         ticket = UPCALLS[number]
         ticket.reason = reason
+        ticket.segments = segments
         ticket.datagram = packet.datagram
         ticket.rest = packet.layers.rest
         ticket.destination = destination
@@ -160,14 +168,20 @@ def _destination_of(key: Key) -> int:
     return scaled(digest, DESTINATIONS.length)
 
 
-def cost_of(rest: int) -> int:
-    """The amount that an upcall counts against the limits on waiting upcalls. `rest` is `Ticket.rest`."""
-    return _LOAN_COST if rest else 1
+def _segments_of(skb: Skb) -> int:
+    size = skb.gso_size
+    return skb.length // size if size else 0
+
+
+def cost_of(rest: int, segments: int) -> int:
+    """The amount that an upcall counts against the limits on waiting upcalls, given these fields of its `Ticket`."""
+    return _LOAN_COST if rest else 1 + segments // SEGMENTS_PER_COST
 
 
 def _charge(backlog: Backlog, ticket: Ticket, times: int) -> None:
-    backlog.sent.add(times * cost_of(ticket.rest))
-    DESTINATIONS[ticket.destination].sent.add(times * cost_of(ticket.rest))
+    amount = times * cost_of(ticket.rest, ticket.segments)
+    backlog.sent.add(amount)
+    DESTINATIONS[ticket.destination].sent.add(amount)
     if ticket.rest:
         DATAGRAMS[ticket.datagram].users.add(times)
 

@@ -8,22 +8,23 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from pyovn.ebpf.language import PerCpu, Struct, be32, below, separate, sizeof, swap16, u8, u16, view
+from pyovn.ebpf.language import PerCpu, Struct, be32, below, separate, sizeof, u8, u16, view
 from pyovn.packet.flow import ICMP, TCP, UDP
 from pyovn.vswitch.datapath.ebpf.program import fragments, stages, tcp
 from pyovn.vswitch.datapath.ebpf.program.counters import Reason, count
-from pyovn.vswitch.datapath.ebpf.program.headers import Short, Tcp, Udp
+from pyovn.vswitch.datapath.ebpf.program.headers import Tcp, Udp
 from pyovn.vswitch.datapath.ebpf.program.key import Packet, Segment
+from pyovn.vswitch.datapath.ebpf.program.offloads import is_unfinished
 from pyovn.vswitch.datapath.ebpf.program.parse import l3_of
-from pyovn.vswitch.datapath.ebpf.program.rewrite import checksum_at, fold, sum_of_address
-from pyovn.vswitch.datapath.ebpf.program.skb import QUERY_LEVEL, Skb, csum_diff
+from pyovn.vswitch.datapath.ebpf.program.rewrite import checksum_at, fold, sum_of_pseudo_header
+from pyovn.vswitch.datapath.ebpf.program.skb import MAX_SUMMED, QUERY_LEVEL, Skb, csum_diff
 from pyovn.vswitch.datapath.ebpf.program.stages import FIN, SYN
 
 # Values of `Packet.validity`.
 VALID = 1
 _INVALID = 2
 
-_CHUNK = 512
+_CHUNK = MAX_SUMMED
 _CHUNKS = 128
 
 
@@ -108,12 +109,7 @@ def _has_right_checksum(skb: Skb, packet: Packet, checksum: int) -> bool:
     ends = packet.wire.ends
     total = 0
     if ends.protocol != ICMP:
-        total = fold(
-            sum_of_address(ends.src)
-            + sum_of_address(ends.dst)
-            + swap16(ends.protocol)
-            + swap16(packet.layers.end - packet.layers.l4)
-        )
+        total = sum_of_pseudo_header(packet)
         # Accept the sum of the pseudo-header alone, which a sender with checksum offload writes into the checksum
         # field.
         if total == checksum:
@@ -122,9 +118,8 @@ def _has_right_checksum(skb: Skb, packet: Packet, checksum: int) -> bool:
     # one, so require two.
     if not packet.current.mru and skb.csum_level(QUERY_LEVEL) >= (packet.layers.l2 != 0):
         return True
-    return _is_sum_right(skb, packet, total) or _is_unfinished(
-        skb, l3_of(packet.layers) + packet.layers.l4 + checksum_at(ends.protocol)
-    )
+    # The open checksum of an unfinished frame may be another one, such as that inside a VM's own tunnel.
+    return _is_sum_right(skb, packet, total) or is_unfinished(skb, packet)
 
 
 @separate
@@ -176,19 +171,3 @@ def _sum_of_stored_chunk(number: int, at: int, end: int) -> int:
         for padding in range(3):
             stored.at[size + padding] = 0
     return csum_diff(0, 0, stored, size + 3 & ~3, 0)
-
-
-@separate
-def _is_unfinished(skb: Skb, at: int) -> bool:
-    """Whether the frame still awaits checksum offload, for example for the inner packet of a VM's own tunnel.
-
-    eBPF programs cannot read that flag. But the kernel ignores a request to adjust the checksum of such a frame, so
-    make the request and see whether the checksum changes.
-    """
-    before = Short()
-    after = Short()
-    if skb.load_bytes(at, before, sizeof(before)) or skb.l4_csum_replace(at, 0, 1, 0):
-        return False
-    skb.load_bytes(at, after, sizeof(after))
-    skb.store_bytes(at, before, sizeof(before), 0)
-    return before == after
