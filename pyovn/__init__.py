@@ -6,7 +6,7 @@ It loads the compatibility code only when such a name is used.
 
 import sys
 
-__version__ = "26.3.11"
+__version__ = "26.3.12"
 
 
 def forward(module: str, **names: str) -> None:
