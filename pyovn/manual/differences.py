@@ -204,6 +204,10 @@ _PARTS = (
     ),
     Heading("OVSDB-SERVER"),
     Paragraph(
+        "A client with an RBAC role cannot take locks on a server of the southbound database. On upstream's server, a "
+        "host can take the lock of `ovn-northd` or `ovn-ic`, and so stop that daemon."
+    ),
+    Paragraph(
         "Under `ovn-ctl`, a standalone southbound server keeps recent transactions (`--keep-history`), so that a host "
         "whose connection was cut gets only the changes that it missed."
     ),

@@ -308,8 +308,10 @@ class Site:
         contenders = [
             host
             for host in self.clients.values()
-            if host.server == "source" and host.port != ROLE_PORT and host.replica.lock
+            if host.server == "source" and host.port not in (ROLE_PORT, READ_ONLY_PORT) and host.replica.lock
         ]
+        reader = self.clients["reader"].replica
+        assert not reader.lock or not reader.has_lock, "a client of a read-only remote has a lock"
         assert not self.clients["alice"].replica.lock or not self.clients["alice"].replica.has_lock, (
             "a role has a lock of all databases"
         )

@@ -38,7 +38,7 @@ def is_answered(client, size):
         ((), ANYBODY, False, 1000),
         (("lock",), ANYBODY, False, 4000),
         (("lock", "unlock"), ANYBODY, False, 1000),
-        (("lock",), ANYBODY, True, 1000),
+        ((), ANYBODY, True, 1000),
         (("lock",), Actor("alice", "painter"), False, 1000),
     ],
 )

@@ -8,6 +8,7 @@ import pytest
 
 from pyovn.ovsdb.protocol.jsonrpc import Reply, Request
 from pyovn.ovsdb.serving.rbac import Actor
+from pyovn.schemas import sb
 from tests.ovsdb.sample import run
 from tests.ovsdb.test_rbac import BOTH, BY_KEY, CASES, MINE, OWN, colours, delete, insert, update
 from tests.ovsdb.wires import Client, deliver, empty_database, new_server
@@ -66,6 +67,39 @@ def test_client_with_an_rbac_role_can_take_locks_only_on_a_server_with_one_datab
     deliver(server, client)
     assert client.closed is not None and server.locks.owner("x") is None
     assert session_of(server).call(method, "x")["error"] == "permission error"
+
+
+@pytest.mark.parametrize("method", ["lock", "steal", "unlock"])
+@pytest.mark.parametrize("model", ["active", "backup", "relay"])
+@pytest.mark.parametrize("is_host", [False, True], ids=["read-only", "host"])
+def test_restricted_client_cannot_take_the_lock_of_ovn_northd(method, model, is_host):
+    server = new_server()
+    server.add_database(empty_database(sb), forward=(lambda params, then: None) if model == "relay" else None)
+    server.databases[sb.SCHEMA].read_only = model == "backup"
+    northd = Client(server, 2)
+    assert northd.call("lock", "ovn_northd") == {"locked": True}
+
+    if is_host:
+        host = session_of(server, Actor("host1", "ovn-controller", sb.SCHEMA))
+        refusal = "syntax error" if method == "unlock" else "permission error"
+        assert host.call(method, "ovn_northd")["error"] == refusal
+    else:
+        reader = session_of(server, Actor(), read_only=True)
+        assert reader.call(method, "ovn_northd") == "lock and unlock methods not allowed, DB server is read only."
+    assert server.locks.owner("ovn_northd") is server.sessions[2]
+
+    northd.call("unlock", "ovn_northd")
+    assert server.locks.owner("ovn_northd") is None
+
+
+def test_role_loses_a_lock_that_it_took_before_the_southbound_database_was_added():
+    server = new_server()
+    host = session_of(server, Actor("host1", "ovn-controller"))
+    host.call("set_db_change_aware", True)
+    assert host.call("lock", "ovn_northd") == {"locked": True}
+    server.add_database(empty_database(sb))
+    deliver(server, host)
+    assert server.locks.owner("ovn_northd") is None
 
 
 class Relayed:

@@ -33,7 +33,7 @@ from pyovn.ovsdb.serving.monitor import (
     view_with_conditions,
 )
 from pyovn.ovsdb.serving.rbac import OPERATIONS
-from pyovn.ovsdb.serving.rights import DENIALS, check_operation, is_restricted, may_convert, may_lock, sees
+from pyovn.ovsdb.serving.rights import DENIALS, check_operation, is_restricted, lock_denial, may_convert, sees
 from pyovn.ovsdb.serving.served import Served, ServerState
 from pyovn.ovsdb.serving.session import NOTIFICATION_END, Forwarded, Parked, Session, Watch, notification_start
 
@@ -409,12 +409,10 @@ def _steal(server: ServerState, session: Session, request: Request) -> Any:
 
 
 def _request_lock(server: ServerState, session: Session, request: Request, *, steal: bool) -> Any:
+    _require_writable_remote(session)
     name = _lock_name(request)
-    if not may_lock(server, session):
-        raise OvsdbError(
-            "permission error",
-            f'role "{session.actor.role}" may not take locks, because it cannot access all databases here',
-        )
+    if reason := lock_denial(server, session):
+        raise OvsdbError("permission error", f'role "{session.actor.role}" may not take locks, because {reason}')
     if name in session.locks:
         raise syntax_error(request.params, f'must issue "unlock" before new "{request.method}"')
     session.locks.add(name)
@@ -424,6 +422,7 @@ def _request_lock(server: ServerState, session: Session, request: Request, *, st
 
 
 def _unlock(server: ServerState, session: Session, request: Request) -> Any:
+    _require_writable_remote(session)
     name = _lock_name(request)
     if name not in session.locks:
         raise syntax_error(request.params, 'unlock: "unlock" without "lock" or "steal"')
@@ -431,6 +430,11 @@ def _unlock(server: ServerState, session: Session, request: Request) -> Any:
     new_owner = server.locks.release(name, session)
     server.notify_owner(name, new_owner)
     return {}
+
+
+def _require_writable_remote(session: Session) -> None:
+    if session.read_only:
+        raise Refusal("lock and unlock methods not allowed, DB server is read only.")
 
 
 def _lock_name(request: Request) -> str:

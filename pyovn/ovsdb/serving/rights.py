@@ -19,6 +19,7 @@ from pyovn.ovsdb.serving.session import LARGEST_REQUEST, Session
 
 DENIALS = ("not allowed", "permission error")
 """The tags of the errors that deny permission."""
+SOUTHBOUND = "OVN_Southbound"
 
 
 def sees(server: ServerState, session: Session, name: str) -> bool:
@@ -36,12 +37,23 @@ def sees(server: ServerState, session: Session, name: str) -> bool:
 
 
 def may_lock(server: ServerState, session: Session) -> bool:
-    """Whether the session may take locks.
+    """Whether the session may take locks."""
+    return not session.read_only and not lock_denial(server, session)
+
+
+def lock_denial(server: ServerState, session: Session) -> str:
+    """The reason why the session's role may not take locks; empty if it may, or if the session has no role.
 
     Locks are server-wide, so the session must be allowed to see every database; otherwise it could lock out the clients
-    of other databases.
+    of other databases. The roles of the southbound database are those of hosts. A host needs no lock, and could stop
+    `ovn-northd` or `ovn-ic` with one.
     """
-    return all(sees(server, session, name) for name in (*server.databases, *server.awaited))
+    names = (*server.databases, *server.awaited)
+    if not all(sees(server, session, name) for name in names):
+        return "it cannot access all databases here"
+    if session.actor.role and SOUTHBOUND in names:
+        return f"the locks of {SOUTHBOUND} are for the central daemons"
+    return ""
 
 
 def largest_request(session: Session) -> int:
@@ -50,7 +62,7 @@ def largest_request(session: Session) -> int:
     `ovn-northd` writes a whole database in one transaction. It is recognized as a client that has asked for a lock and
     may write everything; such a client could fill the server's memory with rows anyway.
     """
-    return LARGEST_DATABASE if session.locks and not session.read_only and not session.actor.role else LARGEST_REQUEST
+    return LARGEST_DATABASE if session.locks and not session.actor.role else LARGEST_REQUEST
 
 
 def may_convert(served: Served, session: Session) -> bool:
