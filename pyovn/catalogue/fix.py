@@ -5,6 +5,7 @@ of this module:
 - A fix that joins tenants or networks has no guess. Its guessed words become blanks, and its comment names the likely
   values.
 - A fix is not printed if no value can work for one of its blanks (`offered`).
+- A fix is one line, whatever its names contain.
 
 A fix is a value, and only `line_of` and `labelled` make text of it: an f-string raises `TypeError`. Its words are
 strings. Join a blank or a guess to other text with `+`, because an f-string loses its kind.
@@ -19,11 +20,14 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from pyovn.core.listing import some_of
+from pyovn.core.printable import printable
 from pyovn.core.value import Value
 
 NBCTL = "ovn-nbctl"
 _PLAIN_ATOM = re.compile(r"[\w.-]+")
 _PLAIN_SETTING = re.compile(r"[\w.,:-]+")
+_CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029]")
+"""The characters that can end a line or control a terminal."""
 
 
 class Word(str):
@@ -150,7 +154,7 @@ class Details(NamedTuple):
 
     host: str = ""
     """The machine on which to run the command: its name, or a description if there are several or it is not known.
-    Empty for the machine on which the tool runs.
+    Empty for the machine on which the tool runs. A `Guess` if the name rests on a host's own statement.
     """
     is_host_implied: bool = False
     """Whether the text around the command tells its host, so that its comment need not."""
@@ -183,6 +187,8 @@ class Fix:
     def __init__(self, words: Iterable[object], **settings: Any) -> None:
         details = Details(**settings)
         texts = tuple(word if isinstance(word, str) else str(word) for word in words)
+        if not details.host.isprintable():
+            details = details._replace(host=_rewritten(details.host, printable))
         if details.joins:
             texts, details = _without_guesses(texts, details)
         self.words: tuple[str, ...] = texts
@@ -279,7 +285,17 @@ def _comments(fix: Fix) -> Iterator[str]:
 
 
 def _for_shell(word: str) -> str:
-    return word if isinstance(word, Variable) else shlex.quote(word)
+    if isinstance(word, Variable):
+        return word
+    if not _CONTROL.search(word):
+        return shlex.quote(word)
+    # The result has no further quote, so it is one word also for a shell that lacks $'…'.
+    escaped = (char if char.isprintable() and char not in "'\\" else _in_octal(char) for char in word)
+    return f"$'{''.join(escaped)}'"
+
+
+def _in_octal(char: str) -> str:
+    return "".join(f"\\{byte:03o}" for byte in char.encode(errors="replace"))
 
 
 def line_of(fix: Fix) -> str:
@@ -288,19 +304,17 @@ def line_of(fix: Fix) -> str:
     The caller prints its guesses too. `labelled` has them in the same line.
     """
     commands = " && ".join(" ".join(map(_for_shell, step.words)) + step.details.shell for step in fix.steps)
-    comment = "; ".join(_comments(fix))
+    comment = printable("; ".join(_comments(fix)))
     return f"{commands}  # {comment}".lstrip() if comment else commands
 
 
-def parse_line(line: str, blanks: Collection[str] = ()) -> Fix:
-    """The fix in a line that a daemon has stored or sent. Its whole comment becomes advice."""
+def parse_line(line: str) -> Fix:
+    """The fix in a line that a trusted daemon of this machine has sent. Its whole comment becomes advice."""
     text, _, advice = line.partition("  # ")
     try:
         words = shlex.split(text)
     except ValueError:
         return only_advice(line)
-    if blanks:
-        words = [with_blanks(word, *blanks) for word in words]
     return Fix(words, advice=advice, is_northbound=words[:1] == [NBCTL])
 
 
@@ -319,10 +333,19 @@ def blanks_of(texts: Iterable[Fix | str]) -> tuple[str, ...]:
 
 
 def guesses_of(fixes: Collection[Fix]) -> tuple[str, ...]:
-    """A sentence for each guess on which some fixes rest."""
-    sentences = [step.details.guess for fix in fixes for step in fix.steps if step.details.guess]
-    sentences += (f"{part} is a guess: {part.reason}" for part in _marked_parts(fixes) if isinstance(part, Guess))
-    return tuple(dict.fromkeys(sentences))
+    """A sentence for each guess on which some fixes, or the choice of their machines, rest."""
+    machines = [fix.details.host for fix in fixes]
+    sentences = [*_guesses_in_commands(fixes), *_guessed_values(machines)]
+    return tuple(dict.fromkeys(map(printable, sentences)))
+
+
+def _guesses_in_commands(fixes: Collection[Fix]) -> list[str]:
+    whole_commands = [step.details.guess for fix in fixes for step in fix.steps if step.details.guess]
+    return [*whole_commands, *_guessed_values(fixes)]
+
+
+def _guessed_values(texts: Iterable[Fix | str]) -> list[str]:
+    return [f"{part} is a guess: {part.reason}" for part in _marked_parts(texts) if isinstance(part, Guess)]
 
 
 def notes_of(fixes: Iterable[Fix]) -> list[str]:
@@ -345,10 +368,10 @@ def is_testable(fixes: Sequence[Fix]) -> bool:
 def is_certain(fixes: Sequence[Fix]) -> bool:
     """Whether there are commands, and none needs a value from the user or rests on a guess.
 
-    A cloud's command may still have a blank that its note explains.
+    A cloud's command may still have a blank that its note explains, and the machine may be a guess.
     """
     has_blanks = any(blanks_of([fix]) and not fix.is_testable for fix in fixes)
-    return bool(fixes) and not has_blanks and not guesses_of(fixes)
+    return bool(fixes) and not has_blanks and not _guesses_in_commands(fixes)
 
 
 def northbound_changes(fixes: Iterable[Fix]) -> list[Fix]:

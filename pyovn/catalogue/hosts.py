@@ -16,6 +16,7 @@ from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig
 
 _NUMBER = re.compile(r"\d+")
+_HOSTNAME = re.compile(r"\w[\w.-]*")
 
 
 class Host(NamedTuple):
@@ -32,7 +33,12 @@ class Host(NamedTuple):
     @property
     def title(self) -> str:
         """The name for messages."""
-        return self.hostname or self.name
+        return title_of(self)
+
+    @property
+    def machine(self) -> str:
+        """The name for the `host` of a fix that changes this host."""
+        return as_machines(self.title, [self])
 
     @property
     def mappings(self) -> dict[str, str]:
@@ -41,6 +47,23 @@ class Host(NamedTuple):
 
     def column(self, name: str) -> Row:
         return Row("Chassis", self.title, name, self.uuid)
+
+
+def title_of(chassis: Host | sb.Chassis) -> str:
+    """The hostname if it is valid, and otherwise the chassis name. A host can register any text as its hostname."""
+    return chassis.hostname if _HOSTNAME.fullmatch(chassis.hostname) else chassis.name
+
+
+def as_machines(titles: str, hosts: Iterable[Host]) -> str:
+    """A list of titles as the `host` of a fix. It is a guess if it has a hostname that differs from the chassis name.
+
+    RBAC ties only the chassis name to a host's certificate, so the hostname could be that of any other machine.
+    """
+    named = set(_HOSTNAME.findall(titles))
+    claimants = sorted(host.name for host in hosts if host.title != host.name and host.title in named)
+    if not claimants:
+        return titles
+    return Guess(titles, "HOST", f"it is the hostname that chassis {some_of(claimants)} states for itself")
 
 
 def runs_controller(chassis: Host | sb.Chassis) -> bool:
@@ -102,7 +125,7 @@ def unmapped(
         sentence = f"{host.title} maps no bridge to any of the physical networks {some_of(sorted(localnets))}"
         sentence += f"; it maps {some_of(unused)}, for which no switch has a localnet port" if unused else ""
         fix = mapping_fix(
-            host.title, mapped | {Blank("NETWORK"): Blank("BRIDGE")}, "with the one that this host is attached to"
+            host.machine, mapped | {Blank("NETWORK"): Blank("BRIDGE")}, "with the one that this host is attached to"
         )
         return fault_of(Kind.BRIDGE_MAPPING, sentence, column, fix)
     ((network, port),) = localnets.items()
@@ -127,7 +150,9 @@ def unmapped(
     # A bridge that is already mapped would join two physical networks.
     bridge = Guess(usual, "BRIDGE", "other hosts use it") if usual and usual not in mapped.values() else Blank("BRIDGE")
     advice = "" if usual or not mapped else f"or correct options:network_name of {port}"
-    return fault_of(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}, advice))
+    return fault_of(
+        Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.machine, mapped | {network: bridge}, advice)
+    )
 
 
 def _networks_for_another_segment(host: Host, segments: Collection[str], hosts: Sequence[Host]) -> set[str]:
@@ -150,7 +175,7 @@ def _misspelled_mapping(host: Host, network: str, port: str, unused: Sequence[st
         f"{host.title} maps no bridge to the physical network {network} of {port}, but one to {misspelled}, "
         "which no port names"
     )
-    return fault_of(Kind.BRIDGE_MAPPING, sentence, host.column("other_config"), mapping_fix(host.title, renamed))
+    return fault_of(Kind.BRIDGE_MAPPING, sentence, host.column("other_config"), mapping_fix(host.machine, renamed))
 
 
 def missing_bridge(host: Host, network: str, existing: Iterable[str] = ()) -> Fault:
@@ -159,8 +184,8 @@ def missing_bridge(host: Host, network: str, existing: Iterable[str] = ()) -> Fa
     It may be a misspelling of one of the `existing` names.
     """
     bridge = host.mappings[network]
-    fix = command("ovs-vsctl", "add-br", bridge, "--", "add-port", bridge, Blank("DEVICE"), host=host.title)
+    fix = command("ovs-vsctl", "add-br", bridge, "--", "add-port", bridge, Blank("DEVICE"), host=host.machine)
     for meant in get_close_matches(bridge, set(existing) - set(host.mappings.values()), 1, 0.8):
-        fix = mapping_fix(host.title, host.mappings | {network: as_similar_name(meant, "BRIDGE")})
+        fix = mapping_fix(host.machine, host.mappings | {network: as_similar_name(meant, "BRIDGE")})
     sentence = f"{host.title} has no bridge {bridge} for the physical network {network}"
     return fault_of(Kind.MISSING_BRIDGE, sentence, host.column("other_config"), fix)

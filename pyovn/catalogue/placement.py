@@ -143,5 +143,5 @@ def changed_hostname(wanted: str, hosts: Sequence[Host], requests: Mapping[str, 
         f"host {wanted} now calls itself {host.hostname}, which disconnects {counted(requests.get(wanted, 0), 'port')}"
     )
     return fault_of(
-        Kind.CHANGED_HOSTNAME, sentence, host.column("hostname"), setting_fix(host.title, HostIds.hostname, wanted)
+        Kind.CHANGED_HOSTNAME, sentence, host.column("hostname"), setting_fix(host.machine, HostIds.hostname, wanted)
     )

@@ -13,7 +13,7 @@ from enum import Enum
 from typing import NamedTuple
 
 from pyovn.catalogue.fix import Fix, command
-from pyovn.catalogue.hosts import Host, runs_controller
+from pyovn.catalogue.hosts import Host, runs_controller, title_of
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
 from pyovn.ovsdb.store import Store
@@ -112,7 +112,7 @@ def hosts_of_age(age: ControllerAge, all_chassis: Iterable[Host | sb.Chassis]) -
     hosts = list(all_chassis)
     uses = Counter(host.hostname for host in hosts)
     chosen = (host for host in hosts if controller_age(host) is age)
-    return sorted(host.hostname if host.hostname and uses[host.hostname] == 1 else host.name for host in chosen)
+    return sorted(title_of(host) if uses[host.hostname] == 1 else host.name for host in chosen)
 
 
 def pin_of(settings: Mapping[str, str]) -> str:

@@ -2,6 +2,9 @@
 
 Each key has one line for each fault. A later release may add keys, but must keep these, because the hosts and the tools
 of a cloud are upgraded at different times.
+
+A compromised host can write anything here. So the reader builds each fix from a validated fact (`host_facts.py`).
+The commands in `ovn-remedies` are written for the tools of 26.3.11 and earlier, and are never read.
 """
 
 from __future__ import annotations
@@ -9,10 +12,14 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from itertools import chain, repeat
+from typing import NamedTuple
 from zlib import crc32
 
+import msgspec
+
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import blanks_of, line_of, parse_line
+from pyovn.catalogue.fix import blanks_of, line_of
+from pyovn.catalogue.host_facts import HostFact, fix_for
 from pyovn.catalogue.kinds import Kind
 from pyovn.schemas.sb_settings import ChassisReports
 
@@ -21,29 +28,36 @@ KEYS = (
     ChassisReports.ovn_remedies,
     ChassisReports.ovn_subjects,
     ChassisReports.ovn_blanks,
+    ChassisReports.ovn_facts,
 )
 _SUBJECTS = {"port": Kind.UNCLAIMED_PORT, "uplink": Kind.BRIDGE_MAPPING, "network": Kind.MISSING_BRIDGE}
 """The kind of fault for each prefix of a subject. All other faults have the subject `host`."""
 _BEFORE_26_3_8 = {"port": r"\blport ([^, ]+)", "network": r"not found for network '(.*)'$"}
 """Earlier releases publish no subjects. Their messages, which cannot change any more, have them at these places."""
-_BEFORE_26_3_11 = re.compile(
-    r"(?<=[=:,])(ADDRESS(?:ES)?|BRIDGE|CHASSIS|DEVICE|FILE|NETWORK|PORTS|TABLE|TYPE|VNI)(?=:BRIDGE|$| )"
-    r"|(?<= )ROUTER(?= )"
-)
-"""Earlier releases do not list their placeholders. Their commands have these."""
-
-Report = tuple[str, ...]
-"""The lines of one fault, in the order of `KEYS`."""
 
 
-def report_of(fault: Fault) -> Report:
-    fix = fault.fix
+class Report(NamedTuple):
+    """The lines of one fault, in the order of `KEYS`."""
+
+    sentence: str
+    remedy: str
+    subject: str
+    blanks: str
+    fact: str
+
+
+def report_of(fault: Fault, fact: HostFact) -> Report:
+    fix = fix_for(fact)
+    line = line_of(fix)
+    sentence = _one_line(fault.sentence)
     prefix = next((prefix for prefix, kind in _SUBJECTS.items() if kind is fault.kind), "")
-    subject = f"{prefix}:{fault.port or fault.network}" if prefix else "host"
-    sentence, line, subject = (
-        " ".join(text.splitlines()) for text in (fault.sentence, line_of(fix) if fix else "", subject)
-    )
-    return sentence, line, subject, " ".join([_checksum(line), *blanks_of(fault.remedy)])
+    subject = _one_line(f"{prefix}:{fault.port or fault.network}") if prefix else "host"
+    blanks = " ".join([_checksum(line), *blanks_of([fix])])
+    return Report(sentence, line, subject, blanks, f"{_checksum(sentence)} {msgspec.json.encode(fact).decode()}")
+
+
+def _one_line(text: str) -> str:
+    return " ".join(text.splitlines())
 
 
 def _checksum(line: str) -> str:
@@ -55,12 +69,13 @@ def encode(reports: Sequence[Report]) -> dict[str, str]:
 
 
 def decode(external_ids: Mapping[str, str]) -> list[Fault]:
-    sentences, remedies, subjects, blanks = (key(external_ids).splitlines() for key in KEYS)
+    """The faults of a host. One without a valid fact has no fix."""
+    sentences = ChassisReports.ovn_problems(external_ids).splitlines()
+    subjects = ChassisReports.ovn_subjects(external_ids).splitlines()
+    facts = ChassisReports.ovn_facts(external_ids).split("\n")
     if len(subjects) != len(sentences):
         subjects = list(map(_earlier_subject, sentences))
-    if len(blanks) != len(sentences):
-        blanks = [""] * len(sentences)
-    return list(map(_fault, sentences, chain(remedies, repeat("")), subjects, blanks))
+    return list(map(_fault, sentences, subjects, chain(facts, repeat(""))))
 
 
 def unbound_ports(external_ids: Mapping[str, str]) -> dict[str, list[Fault]]:
@@ -72,13 +87,26 @@ def unbound_ports(external_ids: Mapping[str, str]) -> dict[str, list[Fault]]:
     return found
 
 
-def _fault(sentence: str, line: str, subject: str, blanks: str) -> Fault:
+def _fault(sentence: str, subject: str, fact_line: str) -> Fault:
     prefix, _, name = subject.partition(":")
     kind = _SUBJECTS.get(prefix)
-    remedy = (parse_line(line, _blanks(line, blanks.split())),) if line else ()
+    fact = _fact(fact_line, sentence)
+    remedy = () if fact is None else (fix_for(fact),)
     if kind is Kind.MISSING_BRIDGE:
         return Fault(sentence, remedy=remedy, kind=kind, network=name)
     return Fault(sentence, remedy=remedy, kind=kind, port=name if kind else "")
+
+
+def _fact(line: str, sentence: str) -> HostFact | None:
+    """None if the line is invalid, is of a later release, or is left over from another fault after a downgrade."""
+    checksum, _, text = line.partition(" ")
+    if checksum != _checksum(sentence):
+        return None
+    try:
+        fact: HostFact = msgspec.json.decode(text, type=HostFact)
+    except (msgspec.DecodeError, UnicodeError, RecursionError):
+        return None
+    return fact
 
 
 def _earlier_subject(text: str) -> str:
@@ -86,10 +114,3 @@ def _earlier_subject(text: str) -> str:
         if found := re.search(pattern, text):
             return f"{kind}:{found[1]}"
     return "host"
-
-
-def _blanks(line: str, listed: list[str]) -> list[str]:
-    # After a downgrade, the list may be left over from another command.
-    if listed[:1] == [_checksum(line)]:
-        return listed[1:]
-    return [found[0] for found in _BEFORE_26_3_11.finditer(line)]

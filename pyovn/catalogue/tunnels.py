@@ -47,20 +47,20 @@ def tunnel_fault(kind: Kind, near: Host, far: Host, hosts: Sequence[Host]) -> Fa
             odd = near if "geneve" in far.types else far
             types = ["geneve", *sorted(odd.types)]
         reason = " and ".join(f"{host.title} has {'/'.join(sorted(host.types))}" for host in (near, far))
-        fix = setting_fix(odd.title, HostIds.ovn_encap_type, ",".join(types))
+        fix = setting_fix(odd.machine, HostIds.ovn_encap_type, ",".join(types))
     elif kind is Kind.TRANSPORT_ZONE:
         zones = " and ".join(f"{host.title} is in {'/'.join(host.transport_zones) or 'none'}" for host in (near, far))
         reason = f"they have no transport zone in common ({zones})"
         column = "transport_zones"
         wanted = _with_one_of(odd.transport_zones, usual.transport_zones)
-        fix = setting_fix(odd.title, HostIds.ovn_transport_zones, ",".join(wanted))
+        fix = setting_fix(odd.machine, HostIds.ovn_transport_zones, ",".join(wanted))
         if len(usual.transport_zones) > 1:
             fix = fix.but(guess=f"the choice among the transport zones of {usual.title} is a guess")
     else:
         addresses = " and ".join(f"{host.title} has {', '.join(sorted(host.ips))}" for host in (near, far))
         reason = f"their endpoints are of different address families ({addresses})"
         endpoints = _with_one_of(sorted(odd.ips), [Blank("ADDRESS")])
-        fix = setting_fix(odd.title, HostIds.ovn_encap_ip, joined(",", endpoints))
+        fix = setting_fix(odd.machine, HostIds.ovn_encap_ip, joined(",", endpoints))
     return fault_of(kind, f"no tunnel between {near.title} and {far.title}: {reason}", odd.column(column), fix)
 
 
@@ -83,7 +83,7 @@ def loopback_endpoint(host: Host, other: Host) -> Fault | None:
         Kind.LOOPBACK_ENDPOINT,
         sentence,
         host.column("encaps"),
-        setting_fix(host.title, HostIds.ovn_encap_ip, Blank("ADDRESS")),
+        setting_fix(host.machine, HostIds.ovn_encap_ip, Blank("ADDRESS")),
     )
 
 

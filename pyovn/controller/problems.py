@@ -6,12 +6,11 @@ import logging
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from pyovn.catalogue.entries import with_member
+from pyovn.catalogue import host_facts as facts
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import Blank, Fix, command, joined, nbctl, setting_fix
+from pyovn.catalogue.host_facts import HostFact
 from pyovn.catalogue.kinds import Kind
-from pyovn.catalogue.ports import interface_fix, migration_fix, request_fix
-from pyovn.catalogue.releases import NORTHD_UPGRADE_FIX, release_of, unsupported_northd
+from pyovn.catalogue.releases import release_of, unsupported_northd
 from pyovn.catalogue.reports import KEYS as REPORT_KEYS
 from pyovn.catalogue.reports import Report, encode, report_of
 from pyovn.controller.binding.ha import BFD_DOWN, sessions_of
@@ -43,7 +42,6 @@ from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
 from pyovn.query import Engine, each, index, query, some
 from pyovn.schemas import sb, vswitch
-from pyovn.schemas.nb_settings import SwitchConfig
 from pyovn.schemas.sb_settings import ChassisReports, GlobalOptions, PortOptions
 from pyovn.schemas.setting import fault
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
@@ -60,28 +58,20 @@ class Logged(NamedTuple):
     module: str
     level: int
     fault: Fault
+    fact: HostFact
+    """The values from which a tool builds the fix."""
 
 
-def _logged(module: str, level: int, sentence: str, fix: Fix, **fields: Any) -> Logged:
-    return Logged(module, level, Fault(sentence, remedy=(fix,), **fields))
+def _logged(module: str, level: int, sentence: str, fact: HostFact, **fields: Any) -> Logged:
+    return Logged(module, level, Fault(sentence, **fields), fact)
 
 
-def _setting(key: str, value: str) -> Fix:
-    return setting_fix("", key, value)
+def _entries(db: Engine, key: str) -> tuple[str, ...]:
+    return tuple(listed(setting(db, key)))
 
 
-def _one_more(db: Engine, key: str, value: str) -> Fix:
-    """The command that adds an entry to a list."""
-    return _setting(key, joined(",", (*listed(setting(db, key)), value)))
-
-
-def _instead(db: Engine, key: str, wrong: str, value: str) -> Fix:
-    """The command that replaces one entry of a list."""
-    return _setting(key, with_member(listed(setting(db, key)), value, instead_of=wrong))
-
-
-def _port_option(port: str, key: str, value: str) -> Fix:
-    return nbctl("set", "Logical_Switch_Port", port, f"options:{key}=" + value)
+def _wrong_entry(db: Engine, key: str, wrong: str) -> HostFact:
+    return facts.WrongEntry(str(key), _entries(db, key), wrong)
 
 
 def tunnel_problems(db: Engine, _: str = "") -> Iterator[Logged]:
@@ -89,34 +79,24 @@ def tunnel_problems(db: Engine, _: str = "") -> Iterator[Logged]:
     ips = listed(setting(db, HostIds.ovn_encap_ip))
     types = listed(setting(db, HostIds.ovn_encap_type))
     if {HostIds.ovn_encap_ip, HostIds.ovn_encap_type} & set(missing_settings(db)):
-        yield _logged(
-            "chassis",
-            logging.INFO,
-            "Need to specify an encap type and ip",
-            command("ovn-ctl", "join", "--encap-ip=" + Blank("ADDRESS")),
-        )
+        yield _logged("chassis", logging.INFO, "Need to specify an encap type and ip", facts.NoEndpoint())
     for kind in types:
         if kind not in TUNNEL_TYPES:
             yield _logged(
-                "chassis",
-                logging.INFO,
-                f"Unknown tunnel type: {kind}",
-                _instead(db, HostIds.ovn_encap_type, kind, "geneve"),
+                "chassis", logging.INFO, f"Unknown tunnel type: {kind}", _wrong_entry(db, HostIds.ovn_encap_type, kind)
             )
     default = setting(db, HostIds.ovn_encap_ip_default)
     if default and default not in ips:
-        fact = f"ovn-encap-ip-default ({default}) must be one of the IPs in ovn-encap-ip."
-        yield _logged("chassis", logging.WARNING, fact, _setting(HostIds.ovn_encap_ip_default, Blank("ADDRESS")))
+        sentence = f"ovn-encap-ip-default ({default}) must be one of the IPs in ovn-encap-ip."
+        yield _logged("chassis", logging.WARNING, sentence, facts.ForeignDefaultEndpoint())
     for encap in encapsulations(db):
         holder = holder_of(db, encap)
         if holder is not None:
-            fact = (
+            sentence = (
                 f"'{holder}' already has encap ip '{encap.ip}' and type '{encap.type}', cannot duplicate on "
                 f"'{chassis_name(db)}'"
             )
-            yield _logged(
-                "chassis", logging.WARNING, fact, _instead(db, HostIds.ovn_encap_ip, encap.ip, Blank("ADDRESS"))
-            )
+            yield _logged("chassis", logging.WARNING, sentence, _wrong_entry(db, HostIds.ovn_encap_ip, encap.ip))
 
 
 def _of_setting(db: Engine, key: str) -> Iterator[Logged]:
@@ -124,26 +104,21 @@ def _of_setting(db: Engine, key: str) -> Iterator[Logged]:
     bare = key.removesuffix(f"-{chassis_name(db)}")
     wrong = fault(HostIds, bare, raw_setting(db, key) or "") if bare != HostIds.ovn_encap_type else ""
     if wrong:
-        yield _logged(
-            "main",
-            logging.WARNING,
-            f"Open_vSwitch: {wrong}",
-            _setting(key, ""),
-        )
+        yield _logged("main", logging.WARNING, f"Open_vSwitch: {wrong}", facts.IgnoredSetting(str(key)))
 
 
 def _of_version(db: Engine, _: str) -> Iterator[Logged]:
     """A version of ovn-northd that is too old, or that differs from ovn-controller's in spite of a pin."""
     release = release_of(network_option(db, GlobalOptions.northd_internal_version) or "")
-    if fact := unsupported_northd(release):
-        yield _logged("main", logging.WARNING, fact, NORTHD_UPGRADE_FIX)
+    if sentence := unsupported_northd(release):
+        yield _logged("main", logging.WARNING, sentence, facts.OldNorthd())
     version = foreign_version(db)
     if version is not None:
-        fact = f"controller version - {INTERNAL_VERSION} mismatch with northd version - {version}"
-        yield _logged("main", logging.WARNING, fact, _setting(HostIds.ovn_match_northd_version, "false"))
+        sentence = f"controller version - {INTERNAL_VERSION} mismatch with northd version - {version}"
+        yield _logged("main", logging.WARNING, sentence, facts.PinnedVersion())
 
 
-IDENTITY = ("certificate", "private_key", "ca_cert")
+IDENTITY: tuple[facts.IpsecFile, ...] = ("certificate", "private_key", "ca_cert")
 """The settings in `Open_vSwitch.other_config` with which ovs-monitor-ipsec identifies this host."""
 
 
@@ -154,22 +129,19 @@ def _of_encryption(db: Engine, ref: str) -> Iterator[Logged]:
     if row is None or not is_encrypted(db):
         return
     clear = "traffic to other hosts goes in clear, though NB_Global has ipsec=true"
-    missing = [key for key in IDENTITY if not row.other_config.get(key)]
+    missing = tuple(key for key in IDENTITY if not row.other_config.get(key))
     if missing:
-        fact = (
+        sentence = (
             "tunnels cannot be encrypted, though NB_Global has ipsec=true: Open_vSwitch.other_config has no "
             f"{', '.join(missing)}"
         )
-        remedy = command(
-            "ovs-vsctl", "set", "Open_vSwitch", ".", *(f"other_config:{key}=" + Blank(key.upper()) for key in missing)
-        )
-        yield _logged("encaps", logging.ERROR, fact, remedy)
+        yield _logged("encaps", logging.ERROR, sentence, facts.MissingIpsecFiles(missing))
     if monitor is not None and not monitor.is_running:
         yield _logged(
             "encaps",
             logging.ERROR,
             f"{clear}: ovs-monitor-ipsec does not run on this host",
-            command("systemctl", "start", "openvswitch-ipsec"),
+            facts.StoppedIpsecMonitor(),
         )
 
 
@@ -179,12 +151,7 @@ def _of_certificates(db: Engine, ref: str) -> Iterator[Logged]:
     if expiring is None:
         return
     for line in expiring.lines:
-        yield _logged(
-            "main",
-            logging.DEBUG,
-            line,
-            command("ovn-ctl", "renew-host", advice="after this on the central node: ovn-ctl renew-central"),
-        )
+        yield _logged("main", logging.DEBUG, line, facts.ExpiringCertificate())
 
 
 def _of_evpn(db: Engine, _: str) -> Iterator[Logged]:
@@ -195,65 +162,54 @@ def _of_evpn(db: Engine, _: str) -> Iterator[Logged]:
                 "encaps",
                 logging.WARNING,
                 f"Invalid VXLAN port number '{text}'",
-                _instead(db, HostIds.ovn_evpn_vxlan_ports, text, Blank("PORT")),
+                _wrong_entry(db, HostIds.ovn_evpn_vxlan_ports, text),
             )
     for text in listed(setting(db, HostIds.ovn_evpn_local_ip)):
         if parse_local_address(text) is None:
-            fact = f"'{text}' in ovn-evpn-local-ip is neither IP nor VNI-IP"
-            yield _logged(
-                "physical", logging.WARNING, fact, _instead(db, HostIds.ovn_evpn_local_ip, text, Blank("ADDRESS"))
-            )
+            sentence = f"'{text}' in ovn-evpn-local-ip is neither IP nor VNI-IP"
+            yield _logged("physical", logging.WARNING, sentence, _wrong_entry(db, HostIds.ovn_evpn_local_ip, text))
 
 
 def _of_vni(db: Engine, vni: int) -> Iterator[Logged]:
     """Logical switches that share a VNI, or that lack one of the device settings that an Ethernet VPN needs."""
     first, *others = (datapath_name(db, switch) for switch in SWITCHES(db, vni))
     for other in others:
-        fact = f"Switch {other} has the same dynamic-routing-vni as {first}: {vni}"
-        remedy = nbctl("set", "Logical_Switch", other, "other_config:dynamic-routing-vni=" + Blank("VNI"))
-        yield _logged("evpn_binding", logging.WARNING, fact, remedy)
-    for option in (
-        SwitchConfig.dynamic_routing_bridge_ifname,
-        SwitchConfig.dynamic_routing_vxlan_ifname,
-        SwitchConfig.dynamic_routing_advertise_ifname,
-    ):
+        sentence = f"Switch {other} has the same dynamic-routing-vni as {first}: {vni}"
+        yield _logged("evpn_binding", logging.WARNING, sentence, facts.SharedVni(other))
+    for option in facts.EVPN_DEVICES:
         if not option(config_of(db, vni)):
-            fact = f"Switch {first} has a dynamic-routing-vni, but no {option}"
-            yield _logged(
-                "neighbor",
-                logging.WARNING,
-                fact,
-                nbctl("set", "Logical_Switch", first, f"other_config:{option}=" + Blank("DEVICE")),
-            )
+            sentence = f"Switch {first} has a dynamic-routing-vni, but no {option}"
+            yield _logged("neighbor", logging.WARNING, sentence, facts.MissingEvpnDevice(first, str(option)))
 
 
 def _of_vtep(db: Engine, vtep: Vtep) -> Iterator[Logged]:
     """Other VTEPs that this host cannot reach."""
     if local_address(db, vtep.vni, vtep.version) is None:
-        fact = f"ovn-evpn-local-ip has no IPv{vtep.version} address for VNI {vtep.vni}, which VTEP {vtep.ip} needs"
-        yield _logged("physical", logging.WARNING, fact, _one_more(db, HostIds.ovn_evpn_local_ip, Blank("ADDRESS")))
+        sentence = f"ovn-evpn-local-ip has no IPv{vtep.version} address for VNI {vtep.vni}, which VTEP {vtep.ip} needs"
+        addresses = _entries(db, HostIds.ovn_evpn_local_ip)
+        yield _logged("physical", logging.WARNING, sentence, facts.MissingEvpnAddress(addresses))
     for port in UDP_PORTS(db, vtep):
-        if port not in map(udp_port, listed(setting(db, HostIds.ovn_evpn_vxlan_ports))):
-            fact = f"ovn-evpn-vxlan-ports does not have UDP port {port} of VTEP {vtep.ip}"
-            yield _logged("evpn_binding", logging.WARNING, fact, _one_more(db, HostIds.ovn_evpn_vxlan_ports, str(port)))
+        ports = _entries(db, HostIds.ovn_evpn_vxlan_ports)
+        if port not in map(udp_port, ports):
+            sentence = f"ovn-evpn-vxlan-ports does not have UDP port {port} of VTEP {vtep.ip}"
+            yield _logged("evpn_binding", logging.WARNING, sentence, facts.MissingEvpnPort(ports, port))
 
 
 def _of_mappings(db: Engine, _: str) -> Iterator[Logged]:
     """Problems with `ovn-bridge-mappings`."""
     mappings = setting(db, HostIds.ovn_bridge_mappings) or ""
     if len(bridge_mappings(db)) != len(listed(mappings)):
-        fact = f"Invalid ovn-bridge-mappings configuration: '{mappings}'"
+        sentence = f"Invalid ovn-bridge-mappings configuration: '{mappings}'"
         wrong = next(entry for entry in listed(mappings) if not parse_bridge_mappings(entry))
-        fix = _instead(db, HostIds.ovn_bridge_mappings, wrong, Blank("NETWORK") + ":" + Blank("BRIDGE"))
-        yield _logged("patch", logging.ERROR, fact, fix)
+        yield _logged("patch", logging.ERROR, sentence, _wrong_entry(db, HostIds.ovn_bridge_mappings, wrong))
     for network, bridge in bridge_mappings(db):
         if not db.find(vswitch.Bridge, "name", bridge):
-            fact = f"Bridge '{bridge}' not found for network '{network}'"
+            sentence = f"Bridge '{bridge}' not found for network '{network}'"
             yield _logged(
                 "patch",
                 logging.WARNING,
-                fact,
-                command("ovs-vsctl", "add-br", bridge),
+                sentence,
+                facts.MissingBridge(bridge),
                 kind=Kind.MISSING_BRIDGE,
                 network=network,
             )
@@ -270,21 +226,18 @@ def _of_port(db: Engine, ref: str) -> Iterator[Logged]:
         return
     network = row.options.get(PortOptions.network_name)
     if not network:
-        fact = f"{row.type} port '{row.logical_port}' has no network name."
-        yield _logged("patch", logging.ERROR, fact, _port_option(row.logical_port, "network_name", Blank("NETWORK")))
+        sentence = f"{row.type} port '{row.logical_port}' has no network name."
+        yield _logged("patch", logging.ERROR, sentence, facts.UnnamedNetwork(row.logical_port))
     elif bridge_of(db, network) is None and not (row.type == "localnet" and localnet_of(db, row.datapath)):
         # A host needs only one segment of a switch that has several.
         # Report only an l2gateway port as an error, because it is assigned to this host. A localnet port need not be
         # mapped on every host.
         level = logging.INFO if row.type == "localnet" else logging.ERROR
         mapped = dict(bridge_mappings(db)).get(network)
-        fact = f"bridge not found for {row.type} port '{row.logical_port}' with network name '{network}'"
-        remedy = (
-            command("ovs-vsctl", "add-br", mapped)
-            if mapped
-            else _one_more(db, HostIds.ovn_bridge_mappings, f"{network}:" + Blank("BRIDGE"))
-        )
-        yield _logged("patch", level, fact, remedy, kind=Kind.BRIDGE_MAPPING, port=row.logical_port)
+        sentence = f"bridge not found for {row.type} port '{row.logical_port}' with network name '{network}'"
+        mappings = _entries(db, HostIds.ovn_bridge_mappings)
+        fact = facts.MissingBridge(mapped) if mapped else facts.UnmappedNetwork(mappings, network)
+        yield _logged("patch", level, sentence, fact, kind=Kind.BRIDGE_MAPPING, port=row.logical_port)
 
 
 def _of_interface(db: Engine, ref: str) -> Iterator[Logged]:
@@ -297,12 +250,12 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Logged]:
     wanted = wanted_version(db, name) if name else None
     found = row.external_ids.get(InterfaceIds.iface_id_ver) if row else None
     if wanted is not None and found != wanted:
-        fact = f"Mismatch iface-id-ver for lport {name}, expected {wanted}, found {found or '<empty>'}"
+        sentence = f"Mismatch iface-id-ver for lport {name}, expected {wanted}, found {found or '<empty>'}"
         yield _logged(
             "binding",
             logging.INFO,
-            fact,
-            interface_fix(ref, {InterfaceIds.iface_id_ver: wanted}),
+            sentence,
+            facts.WrongInterfaceVersion(str(ref), wanted),
             kind=Kind.UNCLAIMED_PORT,
             port=name,
         )
@@ -310,45 +263,40 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Logged]:
     binding = db.get(sb.PortBinding, port) if port else None
     if port and binding and binding.type == VIF and chassis_ref(db) and place_here(db, port) is None:
         asked = binding.options.get(PortOptions.requested_chassis)
-        fact = f"Not claiming lport {name}, chassis {chassis_name(db)} requested-chassis {asked}"
-        own = chassis_name(db) or ""
-        is_running = binding.chassis and binding.chassis == binding.requested_chassis
-        fix = (
-            migration_fix(binding.logical_port, asked, own)
-            if asked and is_running
-            else request_fix(binding.logical_port, own)
-        )
-        yield _logged("binding", logging.INFO, fact, fix, kind=Kind.UNCLAIMED_PORT, port=name)
+        sentence = f"Not claiming lport {name}, chassis {chassis_name(db)} requested-chassis {asked}"
+        fact = facts.DisputedPort(binding.logical_port)
+        yield _logged("binding", logging.INFO, sentence, fact, kind=Kind.UNCLAIMED_PORT, port=name)
 
 
 def _of_chassis(db: Engine, ref: str) -> Iterator[Logged]:
     """A chassis that cannot be reached, because it has no tunnel type in common with this host."""
     row = db.get(sb.Chassis, ref)
     if row and own_encapsulations(db) and is_neighbor(db, ref) and common_type(db, ref) is None:
-        fact = f"No common tunnel type with chassis {row.name}"
-        yield _logged("encaps", logging.WARNING, fact, _one_more(db, HostIds.ovn_encap_type, Blank("TYPE")))
+        sentence = f"No common tunnel type with chassis {row.name}"
+        types = _entries(db, HostIds.ovn_encap_type)
+        yield _logged("encaps", logging.WARNING, sentence, facts.NoCommonTunnelType(types))
 
 
 def _of_group(db: Engine, ref: str) -> Iterator[Logged]:
     """An HA chassis group that needs BFD, which does not work with flow-based tunnels."""
     if shares_tunnels(db) and any(sessions_of(db, ref)):
-        fact = (
+        sentence = (
             "Flow-based tunnels are enabled but BFD is required for HA chassis groups. "
             "BFD will not function with flow-based tunnels."
         )
-        yield _logged("bfd", logging.WARNING, fact, _setting(HostIds.ovn_enable_flow_based_tunnels, "false"))
+        yield _logged("bfd", logging.WARNING, sentence, facts.BfdWithoutTunnels())
 
 
 def _of_claim(db: Engine, ref: str) -> Iterator[Logged]:
     """Ports with an interface on two hosts."""
     contested = db.get(Contested, ref)
     if contested:
-        fact = f"lport {contested.port} is plugged in here and on chassis {contested.chassis} at once"
+        sentence = f"lport {contested.port} is plugged in here and on chassis {contested.chassis} at once"
         yield _logged(
             "binding",
             logging.INFO,
-            fact,
-            _port_option(contested.port, "requested-chassis", Blank("CHASSIS")),
+            sentence,
+            facts.DisputedPort(contested.port),
             kind=Kind.UNCLAIMED_PORT,
             port=contested.port,
         )
@@ -362,21 +310,15 @@ def _of_namesake(db: Engine, ref: str) -> Iterator[Logged]:
     addresses = listed(other.machine.rpartition(" at ")[2])
     encaps = filter(None, (db.get(sb.Encap, each) for each in db.every(sb.Encap)))
     if not any(encap.ip in addresses and encap.chassis_name != other.chassis for encap in encaps):
-        fact = f"another machine has tried to use the chassis name {other.chassis}: {other.machine}"
-        advice = "on that machine, which claims no ports; if it is gone, restart ovn-controller on the first one"
-        yield _logged("chassis", logging.WARNING, fact, command("pyovn", "doctor", advice=advice))
+        sentence = f"another machine has tried to use the chassis name {other.chassis}: {other.machine}"
+        yield _logged("chassis", logging.WARNING, sentence, facts.SharedChassisName())
 
 
 def _of_table(db: Engine, number: int) -> Iterator[Logged]:
     """Routing tables that several routers would write to."""
     if is_contested(db, number):
-        fact = f"Multiple datapaths are distributing routes on routing table {number}"
-        yield _logged(
-            "exchange",
-            logging.WARNING,
-            fact,
-            nbctl("set", "Logical_Router", Blank("ROUTER"), "options:dynamic-routing-vrf-id=" + Blank("TABLE")),
-        )
+        sentence = f"Multiple datapaths are distributing routes on routing table {number}"
+        yield _logged("exchange", logging.WARNING, sentence, facts.SharedRoutingTable())
 
 
 PROBLEMS = each(
@@ -401,7 +343,7 @@ PROBLEMS = each(
 
 
 def _all(_: Engine, problem: Logged) -> Iterator[tuple[str, Report]]:
-    yield "", report_of(problem.fault)
+    yield "", report_of(problem.fault, problem.fact)
 
 
 _TEXTS = index((PROBLEMS, _all))

@@ -1,5 +1,7 @@
 """The rules by which all tools print fixes."""
 
+import subprocess
+
 import pytest
 
 from pyovn.catalogue.fix import (
@@ -86,5 +88,12 @@ def test_blanks_and_guesses_decide_what_is_printed_tested_and_certain(fix, is_pr
 
 def test_stored_line_is_read_back():
     fix = nbctl("set", "T", "a b", with_blanks("key=OLD,NEW", "NEW"), advice="and wait")
-    assert parse_line(line_of(fix), ["NEW"]) == fix
-    assert blanks_of([parse_line(line_of(fix), ["NEW"])]) == ("NEW",)
+    assert parse_line(line_of(fix)) == fix
+
+
+@pytest.mark.parametrize("name", ["a\necho injected", "a'\recho injected\\", "é\x1b[2K\u2028'; echo injected #"])
+def test_no_name_adds_a_line_or_ends_the_comment(name):
+    fix = command("printf", "%s", Guess(name, "NAME", name), host=name, advice=name)
+    assert all(text.isprintable() for text in (line_of(fix), labelled(fix), fix.details.host, *guesses_of([fix])))
+    assert subprocess.check_output(["bash", "-c", labelled(fix)], timeout=60) == name.encode()
+    assert b"injected" not in subprocess.check_output(["sh", "-c", labelled(fix)], timeout=60).splitlines()

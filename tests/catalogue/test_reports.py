@@ -1,48 +1,111 @@
 """The faults that a host stores can be read by earlier and later releases."""
 
+from typing import get_args
+from zlib import crc32
+
 import pytest
 
+from pyovn.catalogue import host_facts as facts
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import Blank, blanks_of, command, line_of, nbctl
+from pyovn.catalogue.fix import blanks_of, line_of
 from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.reports import decode, encode, report_of, unbound_ports
 
-FAULTS = [
-    Fault("any text", remedy=(nbctl("set", "T", "ROUTER", "a=" + Blank("NEW")),), kind=Kind.UNCLAIMED_PORT, port="vm1"),
-    Fault("Not claiming lport vm2, chassis", remedy=(command("true", "a b", advice="and wait"),)),
-    Fault("no bridge", remedy=(command("add", "br"),), kind=Kind.MISSING_BRIDGE, network="net:1"),
-    Fault("no mapping", remedy=(command("map"),), kind=Kind.BRIDGE_MAPPING, port="ln"),
+REPORTED = [
+    (Fault("any text", kind=Kind.UNCLAIMED_PORT, port="vm1"), facts.DisputedPort("vm1")),
+    (Fault("Not claiming lport vm2, chassis"), facts.StoppedIpsecMonitor()),
+    (Fault("no bridge", kind=Kind.MISSING_BRIDGE, network="net:1"), facts.MissingBridge("a b")),
+    (Fault("no name", kind=Kind.BRIDGE_MAPPING, port="ln"), facts.UnnamedNetwork("ln")),
 ]
-STORED = encode(list(map(report_of, FAULTS)))
+FAULTS = [fault.with_fix(facts.fix_for(fact)) for fault, fact in REPORTED]
+STORED = encode([report_of(fault, fact) for fault, fact in REPORTED])
+STORED_FACTS = [
+    '{"fact":"NoEndpoint"}',
+    '{"fact":"ForeignDefaultEndpoint"}',
+    '{"fact":"NoCommonTunnelType","types":["vxlan"]}',
+    '{"fact":"WrongEntry","key":"ovn-encap-type","entries":["gre"],"wrong":"gre"}',
+    '{"fact":"IgnoredSetting","key":"ovn-monitor-al"}',
+    '{"fact":"OldNorthd"}',
+    '{"fact":"PinnedVersion"}',
+    '{"fact":"MissingIpsecFiles","keys":["ca_cert"]}',
+    '{"fact":"StoppedIpsecMonitor"}',
+    '{"fact":"ExpiringCertificate"}',
+    '{"fact":"SharedVni","switch":"ls"}',
+    '{"fact":"MissingEvpnDevice","switch":"ls","key":"dynamic-routing-bridge-ifname"}',
+    '{"fact":"MissingEvpnAddress","addresses":[]}',
+    '{"fact":"MissingEvpnPort","ports":["4789"],"missing":4790}',
+    '{"fact":"MissingBridge","bridge":"br-ex"}',
+    '{"fact":"UnmappedNetwork","mappings":["a:br-a"],"network":"b"}',
+    '{"fact":"UnnamedNetwork","port":"ln"}',
+    '{"fact":"WrongInterfaceVersion","interface":"tap0","wanted":"2"}',
+    '{"fact":"DisputedPort","port":"vm1"}',
+    '{"fact":"BfdWithoutTunnels"}',
+    '{"fact":"SharedChassisName"}',
+    '{"fact":"SharedRoutingTable"}',
+]
+"""One fact of each kind, as hosts store it."""
+
+
+def fix_of(fact):
+    (fault,) = decode({"ovn-problems": "one", "ovn-facts": f"{crc32(b'one'):08x} {fact}"})
+    assert fault.sentence == "one"
+    return fault.fix
 
 
 def test_faults_are_read_back_with_their_blanks():
     assert decode(STORED) == FAULTS
-    assert [blanks_of(fault.remedy) for fault in decode(STORED)] == [("NEW",), (), (), ()]
-    assert [fault.fix.details.is_northbound for fault in decode(STORED)] == [True, False, False, False]
+    assert [blanks_of(fault.remedy) for fault in decode(STORED)] == [("CHASSIS",), (), (), ("NETWORK",)]
     assert unbound_ports(STORED) == {"vm1": FAULTS[:1]}
 
 
 def test_keys_that_earlier_releases_read_keep_their_form():
+    remedies = [
+        "ovn-nbctl set Logical_Switch_Port vm1 options:requested-chassis=CHASSIS",
+        "systemctl start openvswitch-ipsec",
+        "ovs-vsctl add-br 'a b'",
+        "ovn-nbctl set Logical_Switch_Port ln options:network_name=NETWORK",
+    ]
     assert STORED["ovn-problems"].splitlines() == [fault.sentence for fault in FAULTS]
-    assert STORED["ovn-remedies"] == "ovn-nbctl set T ROUTER a=NEW\ntrue 'a b'  # and wait\nadd br\nmap"
+    assert STORED["ovn-remedies"].splitlines() == remedies
     assert STORED["ovn-subjects"] == "port:vm1\nhost\nnetwork:net:1\nuplink:ln"
+    assert STORED["ovn-blanks"].splitlines()[0] == f"{crc32(remedies[0].encode()):08x} CHASSIS"
 
 
-@pytest.mark.parametrize("left_over", [{}, {"ovn-blanks": "00000000 OTHER"}], ids=["never upgraded", "downgraded"])
+def test_no_fact_alone_gives_a_complete_change_of_the_northbound_database():
+    assert len(STORED_FACTS) == len(get_args(facts.HostFact))
+    for fix in map(fix_of, STORED_FACTS):
+        assert fix.words
+        assert blanks_of([fix]) or not fix.is_nbctl, line_of(fix)
+
+
 @pytest.mark.parametrize(
-    ("line", "blanks"),
+    "fact",
     [
-        ("ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS", ("ADDRESS",)),
-        ("ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=NETWORK:BRIDGE", ("NETWORK", "BRIDGE")),
-        ("ovn-nbctl set Logical_Router ROUTER options:dynamic-routing-vrf-id=TABLE", ("ROUTER", "TABLE")),
-        ("ovn-nbctl set Logical_Switch_Port VM-1 options:a=b", ()),
+        "",
+        "ovn-nbctl acl-del bank",
+        '{"fact":"OfALaterRelease"}',
+        '{"fact":"MissingBridge"}',
+        '{"fact":"MissingBridge","bridge":7}',
+        '{"fact":"MissingBridge","bridge":"--"}',
+        '{"fact":"MissingBridge","bridge":"--db=tcp:192.0.2.1:6640"}',
+        r'{"fact":"MissingBridge","bridge":"br\n"}',
+        '{"fact":"WrongEntry","key":"ovn-remote","entries":["tcp:192.0.2.9:6642"],"wrong":""}',
+        '{"fact":"MissingEvpnDevice","switch":"ls","key":"vlan-passthru=true other_config:x"}',
+        '{"fact":"MissingIpsecFiles","keys":["other"]}',
+        pytest.param('{"fact":"NoEndpoint","deep":' + "[" * 100_000, id="deep"),
     ],
 )
-def test_commands_of_earlier_releases_get_their_blanks(line, blanks, left_over):
-    (fault,) = decode({"ovn-problems": "one", "ovn-remedies": line} | left_over)
-    assert line_of(fault.fix) == line
-    assert blanks_of(fault.remedy) == blanks
+def test_invalid_fact_leaves_the_finding_without_a_fix(fact):
+    assert fix_of(fact) is None
+
+
+def test_further_field_of_a_later_release_is_ignored():
+    assert line_of(fix_of('{"fact":"MissingBridge","bridge":"br","new":1}')) == "ovs-vsctl add-br br"
+
+
+@pytest.mark.parametrize("left_over", [{}, {"ovn-facts": STORED["ovn-facts"]}], ids=["never upgraded", "downgraded"])
+def test_command_of_an_earlier_release_is_no_fix(left_over):
+    assert decode({"ovn-problems": "one", "ovn-remedies": "ovs-vsctl add-br br"} | left_over) == [Fault("one")]
 
 
 def test_reports_of_earlier_releases_get_their_subjects():
@@ -52,8 +115,3 @@ def test_reports_of_earlier_releases_get_their_subjects():
     )
     faults = decode({"ovn-problems": texts})
     assert [(fault.network, fault.port) for fault in faults] == [("physnet1", ""), ("", "vm1"), ("", "")]
-
-
-def test_damaged_command_is_only_a_comment():
-    (fault,) = decode({"ovn-problems": "one", "ovn-remedies": "echo 'a"})
-    assert line_of(fault.fix) == "# echo 'a"

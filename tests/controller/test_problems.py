@@ -118,12 +118,15 @@ def test_duplicate_encap_ip_is_skipped_and_reported(caplog):
     message = "'hv2' already has encap ip '192.0.2.2' and type 'geneve', cannot duplicate on 'hv1'"
     assert caplog.messages.count(message) == 1
     remedy = "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.0.2.1,ADDRESS,192.0.2.3"
+    entries = '["192.0.2.1","192.0.2.2","192.0.2.3"]'
+    fact = f'{{"fact":"WrongEntry","key":"ovn-encap-ip","entries":{entries},"wrong":"192.0.2.2"}}'
     assert [row.external_ids for row in rows(hv, sb.ChassisPrivate)] == [
         {
             KEY: message,
             "ovn-remedies": remedy,
             "ovn-subjects": "host",
             "ovn-blanks": f"{crc32(remedy.encode()):08x} ADDRESS",
+            "ovn-facts": f"{crc32(message.encode()):08x} {fact}",
         }
     ]
     # Without a tunnel address of its own, the host removes its Chassis rows.

@@ -371,20 +371,22 @@ def reported(db: Engine, ref: str) -> Iterator[Fault]:
     row = db.get(sb.ChassisPrivate, ref)
     if row is None:
         return
-    host = all_hosts(db).get(row.chassis or "")
+    # RBAC lets a host put any chassis into the column `chassis`, but only its own name into `name`.
+    chassis = next(iter(db.find(sb.Chassis, "name", row.name)), "")
+    host = all_hosts(db).get(chassis)
     for report in decode(row.external_ids):
         is_unbound = report.kind is Kind.UNCLAIMED_PORT
         if is_unbound and awaits_renamed_host(db, report.port):
             continue
         fix = report.fix
+        is_of_interface = fix is not None and not fix.details.is_northbound
         if report.kind is Kind.BRIDGE_MAPPING:
-            fix = _mapping_remedy(db, report.port, row.chassis) or fix
-        elif is_unbound and northbound_changes(report.remedy) and (fault := _excluded(db, report.port, row.chassis)):
-            # The catalogue's fix also has its purpose, for the clouds.
+            fix = _mapping_remedy(db, report.port, chassis) or fix
+        elif is_unbound and not is_of_interface and (fault := _excluded(db, report.port, chassis)):
             fix = fault.fix
         if fix and not fix.details.is_northbound:
-            fix = fix.but(host=host.title if host else row.name, is_host_implied=True)
-        yield row_fault("Chassis", row.name, report.sentence, fix, row.chassis or "")
+            fix = fix.but(host=host.machine if host else row.name, is_host_implied=True)
+        yield row_fault("Chassis", row.name, report.sentence, fix, chassis)
 
 
 def gateway_peer(db: Engine, ref: str) -> Iterator[Fault]:
@@ -478,7 +480,7 @@ def endpoints(db: Engine, ref: str) -> Iterator[Fault]:
         return
     for ip in sorted(row.ips):
         ips = with_member(sorted(row.ips), Blank("ADDRESS"), instead_of=ip)
-        remedy = setting_fix(row.title, "ovn-encap-ip", ips, is_host_implied=True)
+        remedy = setting_fix(row.machine, "ovn-encap-ip", ips, is_host_implied=True)
         sharing = set(_BY_ADDRESS(db, canonical_ip(ip))) - {row.name}
         if sharing:
             yield row_fault(
@@ -505,8 +507,8 @@ def old_controller(db: Engine, ref: str) -> Iterator[Fault]:
     """Reports a host whose ovn-controller is too old for the logical flows."""
     row = db.get(sb.Chassis, ref)
     if row is not None and controller_age(row) is ControllerAge.TOO_OLD and _has_current_flows(db):
-        host = row.hostname or row.name
-        yield row_fault("Chassis", row.name, outdated_controllers(host), upgrade_fix(host), ref)
+        host = all_hosts(db)[ref]
+        yield row_fault("Chassis", row.name, outdated_controllers(host.title), upgrade_fix(host.machine), ref)
 
 
 @query

@@ -23,7 +23,7 @@ NOT_RUN = "not run: "
 BUILDERS = {
     "Fix", "command", "nbctl", "setting_fix", "vsctl", "set_port", "nbctl_rule", "causing", "restart",
     "with_its_options", "mapping_fix", "network_fix", "request_fix", "interface_fix", "address_fix",
-    "network_replacement", "_setting", "_one_more", "_instead", "_port_option",
+    "network_replacement", "_setting",
 }  # fmt: skip
 """The functions whose callers choose the words of a command. Any other function has to call one of these."""
 _SOURCES_OF_BUILDERS = ("pyovn.catalogue.", "network.words import", "doctor.services import")

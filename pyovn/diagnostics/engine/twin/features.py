@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.catalogue.fix import Blank, Fix, joined, setting_fix
+from pyovn.catalogue.hosts import title_of
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.engine.reach.exchange import Journey
 from pyovn.diagnostics.engine.reach.mac_hosts import has_own_mac, host_of_router_port
@@ -277,9 +278,7 @@ def _of_hosts(network: ReadNetwork, switch: str) -> list[Feature]:
                         None, (ChassisConfig.ovn_chassis_mac_mappings(chassis.other_config), f"{name}:" + Blank("MAC"))
                     ),
                 )
-                fixes.append(
-                    setting_fix(chassis.hostname or chassis.name, ChassisConfig.ovn_chassis_mac_mappings, value)
-                )
+                fixes.append(setting_fix(title_of(chassis), ChassisConfig.ovn_chassis_mac_mappings, value))
     features = [Feature(OWN_MAC, [])] if has_own else []
     if fixes:
         hosts = some_of(list(dict.fromkeys(fix.details.host for fix in fixes)))

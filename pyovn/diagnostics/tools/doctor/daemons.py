@@ -367,17 +367,18 @@ def _late_hosts(node: Node, names: list[str], fix: Fix) -> Iterator[Fault]:
             raise CannotCheck("hosts do not report their progress, because enable_chassis_nb_cfg_update is false")
         if nb_cfg := _missed_number(node, SOUTHBOUND, lowest_nb_cfg):
             late = [name for name, reached in _progress(node, names).items() if reached < nb_cfg]
-            yield _not_applied(node.titles(late), f"below {nb_cfg}", fix)
+            yield _not_applied(node, late, f"below {nb_cfg}", fix)
         elif hosts_ahead():
             node.system.sleep(SETTLING_S)
             if late := hosts_ahead():
                 comparison = "above SB_Global.nb_cfg, which has been lowered, for example by a restore"
-                yield _not_applied(node.titles(late), comparison, fix)
+                yield _not_applied(node, late, comparison, fix)
 
 
-def _not_applied(hosts: str, comparison: str, fix: Fix) -> Fault:
+def _not_applied(node: Node, names: list[str], comparison: str, fix: Fix) -> Fault:
+    hosts = node.titles(names)
     problem = f"ovn-controller on {hosts} has not applied the latest changes"
-    return symptom(problem, f"its Chassis_Private.nb_cfg is {comparison}", fix.but(host=hosts))
+    return symptom(problem, f"its Chassis_Private.nb_cfg is {comparison}", fix.but(host=node.machines(hosts)))
 
 
 def central_daemons(node: Node) -> Iterator[Fault]:
@@ -431,21 +432,22 @@ def local_northd(node: Node) -> Fault | None:
         fix = restart("northd") if isinstance(error, NoAnswer) else command("ovn-ctl", "start_northd")
         return unanswered(f"ovn-northd does not answer; {consequence}", error, fix)
 
-    return _pause(node.northd, status) if "paused" in status else None
+    return _pause(node, status) if "paused" in status else None
 
 
-def _pause(daemon: str, status: str) -> Fault:
+def _pause(node: Node, status: str) -> Fault:
     """The finding for a paused `ovn-northd`. Of several reasons, only the first has a fix that is safe now."""
     from pyovn.core.management import pause_reasons_in
 
     reasons = pause_reasons_in(status)
     if not reasons:
-        return host_fault("ovn-northd is paused", status.strip(), command("ovn-appctl", "-t", daemon, "resume"))
+        return host_fault("ovn-northd is paused", status.strip(), command("ovn-appctl", "-t", node.northd, "resume"))
     first, *later = reasons
     evidence = "its status is `paused`, and it will resume by itself"
     for reason in later:
         evidence += f"; also, {reason.problem}, so the next step is: {reason.fix}"
-    fix = parse_line(first.fix).but(host=first.host, is_host_implied=True)
+    machines = node.machines(first.host)
+    fix = parse_line(first.fix).but(host=machines, is_host_implied=True)
     return host_fault(f"ovn-northd is paused, because {first.problem}", evidence, fix)
 
 

@@ -23,7 +23,8 @@ from datetime import datetime
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from pyovn.catalogue.hosts import Host, hosts_of
+from pyovn.catalogue.fix import Guess
+from pyovn.catalogue.hosts import Host, as_machines, hosts_of
 from pyovn.core.listing import some_of
 from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
 from pyovn.diagnostics.model.database.fetch import Fetch, typed
@@ -629,6 +630,13 @@ class Node:
         uses = Counter(host.title for host in self.all_chassis)
         titles = {host.name: host.title for host in self.all_chassis if uses[host.title] == 1}
         return some_of(sorted(titles.get(name, name) for name in names))
+
+    def machines(self, titles: str) -> str:
+        """The result of `titles` as the `host` of a fix that changes those hosts."""
+        try:
+            return as_machines(titles, self.all_chassis) if titles else ""
+        except CannotCheck:
+            return Guess(titles, "HOST", "hosts state their own hostnames")
 
     @cached_property
     def chassis(self) -> Host:

@@ -54,7 +54,8 @@ def mixed_releases(node: Node, hosts: Iterable[Host]) -> Iterator[Fault]:
         if old:
             titles = node.titles(old)
             evidence = f"ovn-northd {northd} has compiled the flows, and Chassis.other_config lacks the newer keys"
-            yield host_fault(releases.outdated_controllers(titles), evidence, releases.upgrade_fix(titles))
+            fix = releases.upgrade_fix(node.machines(titles))
+            yield host_fault(releases.outdated_controllers(titles), evidence, fix)
     elif problem := releases.unsupported_northd(northd):
         ours = [host.name for host in hosts if ChassisConfig.is_pyovn(host.other_config)]
         if ours:

@@ -316,7 +316,7 @@ def _missing_bridge(question: Question, host: Host, network: str) -> Fault:
         bridge for name, bridge in host.mappings.items() if name != network and _is_one_segment(question, name, network)
     ]
     for bridge in nearest(host.mappings[network], alike, 0.8)[:1]:
-        return replace(cause, remedy=(mapping_fix(host.title, host.mappings | {network: bridge}),))
+        return replace(cause, remedy=(mapping_fix(host.machine, host.mappings | {network: bridge}),))
     return cause
 
 
