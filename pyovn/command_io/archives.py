@@ -20,6 +20,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import IO, Any, NamedTuple, cast
 
+from pyovn.command_io.xz import MAGIC as _XZ
+from pyovn.command_io.xz import XzStream
 from pyovn.command_io.zstd import MAGICS as _ZSTD
 from pyovn.command_io.zstd import Stream, can_read_zstd, open_zstd
 from pyovn.core.listing import counted, some_of
@@ -31,7 +33,9 @@ MAX_HEADER = 1 << 20
 """The limit for a long name or other extended header of a tar file, which is read into memory."""
 MAX_GAP = 4 << 20
 """The limit for the headers and the padding between two members of a tar file, which are slow to skip."""
-_COMPRESSIONS: dict[bytes, Callable[[Any], Any]] = {b"\x1f\x8b": gzip.open, b"\xfd7zXZ": lzma.open, b"BZh": bz2.open}
+MAX_ZIP_DIRECTORY = 128 << 20
+"""The limit for a zip file's list of members, which is read into memory."""
+_COMPRESSIONS: dict[bytes, Callable[[Any], Any]] = {b"\x1f\x8b": gzip.open, _XZ: XzStream, b"BZh": bz2.open}
 _ZIP = b"PK\x03\x04"
 _SCHEMA = re.compile(rb'"name" *: *"(OVN_(?:North|South)bound)"')
 _DATABASE_FILE = re.compile(r"(ovn[ns]b_db\.(db|db\.tailed|\d+\.backup)|_[ns]bdb)(\.gz|\.zst)?$")
@@ -125,6 +129,21 @@ class _Rest:
         return data
 
 
+class _ZipSource:
+    """A zip file on the disk. The module reads its list of members in one call, and all else in small pieces."""
+
+    def __init__(self, file: IO[bytes]) -> None:
+        self.seek = file.seek
+        self.seekable = file.seekable
+        self.tell = file.tell
+        self._file = file
+
+    def read(self, size: int = -1, /) -> bytes:
+        if size > MAX_ZIP_DIRECTORY:
+            raise ValueError("its list of members is too large")
+        return self._file.read(size)
+
+
 class _Header(tarfile.TarInfo):
     """A member of a tar file, whose extended headers have a limit. `MAX_GAP` limits the map of a sparse file."""
 
@@ -165,6 +184,8 @@ class Search:
                 self._directory()
             else:
                 self._file(self._path, os.O_RDONLY)
+        except MemoryError:
+            raise self._refuse("needs more memory than there is") from None
         finally:
             progress("")
         if not self.found:
@@ -300,7 +321,8 @@ class Search:
         """A zip file has its directory at the end, so one in another archive is copied first."""
         with tempfile.TemporaryFile() as copy:
             size = self._copy(name, whole, copy, self._limits.kept) if depth else 0
-            with zipfile.ZipFile(copy if depth else cast("IO[bytes]", stream)) as archive:
+            source = _ZipSource(copy if depth else cast("IO[bytes]", stream))
+            with zipfile.ZipFile(cast("IO[bytes]", source)) as archive:
                 self._require_room(sum(member.file_size for member in archive.infolist()))
                 for member in archive.infolist():
                     self._zip_member(f"{name}/{member.filename}", archive, member, depth + 1)

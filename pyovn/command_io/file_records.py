@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 import zlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import cached_property
+from io import BytesIO
 from typing import Any
 
 import msgspec
@@ -23,6 +24,8 @@ from pyovn.runtime.io.storage import disk_world
 
 GZIP_MAGIC = b"\x1f\x8b"
 GZIP_WINDOW = 16 + zlib.MAX_WBITS
+GZIP_STEP = 1 << 12
+"""The compressed bytes of one step. They unpack to at most about 4 MiB."""
 MAX_UNPACKED = 2 << 30
 OTHER_FORMATS = {
     (rb"\xfd7zXZ|BZh|\x28\xb5\x2f\xfd|PK\x03\x04|.{257}ustar"): (
@@ -51,6 +54,8 @@ def as_copy_error(path: str) -> Iterator[None]:
         raise CopyError(f"{path}: {error.strerror}") from None
     except OvsdbError as error:
         raise CopyError(error.details or str(error)) from None
+    except MemoryError:
+        raise CopyError(f"{path}: there is not enough memory to read it") from None
 
 
 class FileRecords:
@@ -151,15 +156,33 @@ class FileRecords:
 
 def _unpacked(data: bytes, path: str) -> tuple[bytes, str | None]:
     """The decompressed gzip members, and a warning if the last one is truncated."""
-    parts: list[bytes] = []
-    while data.startswith(GZIP_MAGIC):
-        unpacker = zlib.decompressobj(GZIP_WINDOW)
-        room = MAX_UNPACKED - sum(map(len, parts))
-        try:
-            parts.append(unpacker.decompress(data, room + 1))
-        except zlib.error as error:
-            raise CopyError(f"{path}: the compressed data is damaged ({error})") from None
-        if len(parts[-1]) > room:
+    # A first pass keeps nothing, so that a file above the limit takes no memory.
+    size = 0
+
+    def count(piece: bytes) -> None:
+        nonlocal size
+        size += len(piece)
+        if size > MAX_UNPACKED:
             raise CopyError(f"{path} unpacks to more than {MAX_UNPACKED >> 30} GiB")
-        data = unpacker.unused_data
-    return b"".join(parts), None if unpacker.eof else f"{path}: the compressed data is cut short"
+
+    try:
+        is_whole = _unpack(data, count)
+    except zlib.error as error:
+        raise CopyError(f"{path}: the compressed data is damaged ({error})") from None
+    content = BytesIO()
+    _unpack(data, content.write)
+    return content.getvalue(), None if is_whole else f"{path}: the compressed data is cut short"
+
+
+def _unpack(data: bytes, take: Callable[[bytes], object]) -> bool:
+    """Pass the content of the gzip members to `take` in pieces. Returns whether the last member is whole."""
+    offset = 0
+    while data.startswith(GZIP_MAGIC, offset):
+        unpacker = zlib.decompressobj(GZIP_WINDOW)
+        while not unpacker.eof:
+            packed = data[offset : offset + GZIP_STEP]
+            if not packed:
+                return False
+            take(unpacker.decompress(packed))
+            offset += len(packed) - len(unpacker.unused_data)
+    return True

@@ -91,8 +91,15 @@ _PARTS = (
     Entry(
         "Archives",
         "One is refused if it has more than 64 GiB when unpacked, a million members, 8 levels of nesting, 16 GiB of "
-        "databases, or 2 GiB in one database. Links, sparse files and damaged databases are skipped. The collectors' "
-        "layouts are tested with generated archives.",
+        "databases, or 2 GiB in one database. Links, sparse files and damaged databases are skipped. So are xz files "
+        "that need more than 256 MiB of memory, and zip files whose list of members has more than 128 MiB. The "
+        "collectors' layouts are tested with generated archives.",
+    ),
+    Entry(
+        "Memory",
+        "A gzipped database is refused if it has more than 2 GiB when unpacked. A smaller one is read into memory, "
+        "where a crafted file can take many times its unpacked size. For a file that you do not trust, set a limit "
+        "with `ulimit -v`. A file that needs more is then refused.",
     ),
     Entry(
         "The newest copy",

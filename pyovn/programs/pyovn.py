@@ -159,6 +159,9 @@ def _report(error: Exception, *, shows_traceback: bool) -> None:
     if shows_traceback:
         sys.excepthook(type(error), error, error.__traceback__)
         return
+    if isinstance(error, MemoryError):
+        sys.stderr.write(f"{NAME}: there is not enough memory for this command and its input\n")
+        return
     text = " ".join(f"{type(error).__name__}: {error}".split()).removesuffix(":")
     sys.stderr.write(f"{NAME}: unexpected error ({text}); `{NAME} {TRACEBACK} COMMAND` shows where it happened\n")
 
