@@ -97,8 +97,11 @@ USES_OF_THE_SYSTEM = {
     "pyovn/ovsdb/manual.py": "reads the package's own docstrings",
     "pyovn/diagnostics/tools/picture/style.py": "reads the package's own style sheet",
 }
-DOORS_TO_THE_SYSTEM = {"pyovn/lab/network.py": "pyovn.lab.real.lab_sockets."}
-"""The one module that uses the operating system and that a simulation may import, for `Network.sockets`."""
+DOORS_TO_THE_SYSTEM = {
+    "pyovn/lab/network.py": "pyovn.lab.real.lab_sockets.",
+    "pyovn/lab/lab_file.py": "pyovn.runtime.io.private_files.",
+}
+"""The modules that use the operating system and that a simulation may import, for `Network.sockets` and `save`."""
 VAGUE_NAMES = {"utils", "util", "helpers", "helper", "common", "base", "manager", "misc"}
 
 

@@ -14,10 +14,10 @@ import socket
 import struct
 import time
 from contextlib import ExitStack, suppress
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from pyovn.core.lab_files import LOG, PID_FILE, PROMPT_SOCKET
+from pyovn.runtime.io.private_files import write_copy
 from pyovn.runtime.io.unixsocket import connect_unix
 
 STOPPING_S = 5.0
@@ -54,9 +54,11 @@ class RemotePrompt:
 
     def run(self, line: str) -> Answer:
         reply = self.ask({"request": "run", "line": line})
+        # A lab that an earlier release serves does not say whether its files are private.
+        is_private = reply.get("private", True)
         for name, content in reply["files"].items():
             try:
-                Path(name).expanduser().write_bytes(base64.b64decode(content))
+                write_copy(os.path.expanduser(name), base64.b64decode(content), is_private=is_private)
             except OSError as error:
                 return Answer("", f"{name}: {error.strerror}\n", 1)
         return Answer(reply["out"], reply["err"], reply["status"])

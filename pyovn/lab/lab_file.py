@@ -8,8 +8,10 @@ from typing import TYPE_CHECKING, Any
 
 from pyovn.lab import topology_file
 from pyovn.lab.network import Network
+from pyovn.runtime.io.private_files import write_copy
 
 if TYPE_CHECKING:
+    from pyovn.lab.compute import Compute
     from pyovn.lab.saved.file import SavedLab
 
 SUFFIX = ".lab"
@@ -59,8 +61,15 @@ def save(network: Network, path: str | Path) -> list[str]:
     Returns a phrase for each part that the file lacks, such as a running server.
     """
     data, lost = saved(network)
-    Path(path).write_bytes(data)
+    write_copy(str(path), data, is_private=has_private_data(network))
     return lost
+
+
+def has_private_data(network: Compute) -> bool:
+    """Whether the network is the copy of a real cloud, whose files other users must not be able to read."""
+    from pyovn.lab.cloud_copy.network import CloudCopy
+
+    return isinstance(network, CloudCopy)
 
 
 def saved(network: Network, topology: dict[str, Any] | None = None) -> tuple[bytes, list[str]]:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 
 from pyovn import schemas
 from pyovn.cli.getopt import OptionError
@@ -15,6 +16,7 @@ from pyovn.command_io.ending import entry_point
 from pyovn.core import paths
 from pyovn.daemons.real import logging as vlog
 from pyovn.runtime.io.folders import make_folders
+from pyovn.runtime.io.private_files import permissions_of
 from pyovn.runtime.io.storage import disk_world
 
 
@@ -47,7 +49,22 @@ def main(argv: Sequence[str] | None = None) -> int:
         given.last("rbac-role", ""),
         given.last("election-timer", ""),
     )
-    return run(["help"] if "help" in given else given.operands, invocation, sys.stderr)
+    with _no_wider_than(given.operands[1:]):
+        return run(["help"] if "help" in given else given.operands, invocation, sys.stderr)
+
+
+@contextmanager
+def _no_wider_than(paths: Sequence[str]) -> Iterator[None]:
+    """Give new files no permissions for other users that one of these files lacks, because they may be its copies."""
+    usual = os.umask(0o077)
+    mask = usual
+    for path in filter(os.path.isfile, paths):
+        mask |= 0o077 & ~permissions_of(path)
+    os.umask(mask)
+    try:
+        yield
+    finally:
+        os.umask(usual)
 
 
 if __name__ == "__main__":

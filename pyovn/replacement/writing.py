@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from pyovn.runtime.io.folders import sync_folder
+from pyovn.runtime.io.private_files import open_private
 
 
 def draft_of(path: Path) -> Path:
@@ -34,7 +35,7 @@ def _renamed_to(path: Path) -> Iterator[Path]:
 
 def write_file(path: Path, data: bytes, like: Path | None = None) -> None:
     """Write a file, with the owner and the permissions of the file `like`."""
-    with _renamed_to(path) as new, new.open("xb") as file:
+    with _renamed_to(path) as new, open(new, "xb", opener=open_private if like else None) as file:
         if like:
             status = like.stat()
             os.fchown(file.fileno(), status.st_uid, status.st_gid)

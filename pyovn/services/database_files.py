@@ -15,6 +15,7 @@ from itertools import chain, count
 from pyovn.cli.services.daemon import File
 from pyovn.core.number import whole_number
 from pyovn.runtime.io.folders import make_folders, sync_folder
+from pyovn.runtime.io.private_files import permissions_of
 from pyovn.services.commands import ServiceError, run
 from pyovn.services.first_member import refuse_second_cluster
 
@@ -124,7 +125,8 @@ def replace_file(file: File, backup: str, say: Callable[[str], object]) -> None:
 
 def _copy(source: str, target: str) -> None:
     """Copy a database to a new file that survives a power failure. If that fails, no partial copy is left."""
-    with open(source, "rb") as old, open(target, "xb", opener=partial(os.open, mode=0o640)) as new:
+    mode = 0o600 | permissions_of(source) & 0o040
+    with open(source, "rb") as old, open(target, "xb", opener=partial(os.open, mode=mode)) as new:
         try:
             shutil.copyfileobj(old, new)
             new.flush()

@@ -94,7 +94,7 @@ def save(rundir: str, directory: Path, describe: Callable[[str], str]) -> None:
     if directory.exists() and any(directory.iterdir()) and not (directory / "restore").exists():
         raise ServiceError(f"{directory} has other files")
     with tempfile.TemporaryDirectory(prefix=".saving", dir=directory.parent) as scratch:
-        (new := Path(scratch, "new")).mkdir()
+        (new := Path(scratch, "new")).mkdir(0o700)
         calls = [_save_bridge(rundir, path.stem, new, describe) for path in sorted(Path(rundir).glob("*.mgmt"))]
         (new / "restore").write_text(SCRIPT % (quote(os.path.abspath(rundir)), "".join(calls)))
         shutil.rmtree(directory, ignore_errors=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import stat
 import sys
 from collections.abc import Sequence
 
@@ -16,6 +17,7 @@ from pyovn.core.tls_settings import settings_from
 from pyovn.daemons.real.program import shown
 from pyovn.northd.problems.finder import SB_TABLES
 from pyovn.programs.subcommands.why import question_run
+from pyovn.runtime.io.private_files import permissions_of, write_copy
 from pyovn.runtime.io.tls import Tls
 from pyovn.schemas import nb, sb
 
@@ -60,14 +62,21 @@ def _image(options: Options, *, color: bool) -> str:
     return drawn(stores, options, sys.stderr, color=color)
 
 
+def _is_private(source: str) -> bool:
+    """Whether a source is on the disk, and is not a single file that everybody can read."""
+    if is_remote(source):
+        return False
+    return not (os.path.isfile(source) and permissions_of(source) & stat.S_IROTH)
+
+
 def _draw(options: Options) -> None:
     image = _image(options, color=sys.stdout.isatty() and not os.environ.get("NO_COLOR"))
     file = options.last("output", "-")
     if file == "-":
         sys.stdout.write(image)
         return
+    sources = [*options.all("nb"), *options.all("sb")]
     try:
-        with open(file, "w", encoding="utf-8") as output:
-            output.write(image)
+        write_copy(file, image.encode(), is_private=any(map(_is_private, sources)))
     except OSError as error:
         raise OptionError(f"{file}: {error.strerror}") from None

@@ -4,17 +4,18 @@ input.
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Callable
 from contextlib import closing, suppress
-from pathlib import Path
+from functools import partial
 from typing import TYPE_CHECKING
 
 from pyovn.cli.options import Options
 from pyovn.core.printable import printable
 from pyovn.lab.compute import Compute
 from pyovn.lab.dry_run import DryRun
-from pyovn.lab.lab_file import read_saved, resume
+from pyovn.lab.lab_file import has_private_data, read_saved, resume
 from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.page.encoding import PageError, decode
@@ -26,6 +27,7 @@ from pyovn.lab.unix.shell import Outcome
 from pyovn.programs.subcommands.lab_lines import read_lines
 from pyovn.programs.subcommands.lab_pages import LIMITS, load
 from pyovn.programs.subcommands.lab_terminal import agrees, progress, refuse
+from pyovn.runtime.io.private_files import write_copy
 
 if TYPE_CHECKING:
     from pyovn.programs.subcommands.lab_map import LabMap
@@ -97,7 +99,7 @@ def _use_real(topology: Topology, options: Options) -> int:
 def converse(cloud: Compute, topology: Topology | None, options: Options) -> int:
     """Run the lines from -c or the standard input, or prompt for them on a terminal."""
     progress()
-    with closing(MappedPrompt(cloud, topology, write_file, is_watched="json" not in options)) as prompt:
+    with closing(MappedPrompt(cloud, topology, partial(write_file, cloud), is_watched="json" not in options)) as prompt:
         return read_lines(prompt, options)
 
 
@@ -126,8 +128,8 @@ class MappedPrompt(Prompt):
             self._map.close()
 
 
-def write_file(name: str, data: bytes) -> None:
+def write_file(cloud: Compute, name: str, data: bytes) -> None:
     try:
-        Path(name).expanduser().write_bytes(data)
+        write_copy(os.path.expanduser(name), data, is_private=has_private_data(cloud))
     except OSError as error:
         raise Mistake(f"{name}: {error.strerror}") from None

@@ -20,6 +20,7 @@ from pyovn.cli.options import Options
 from pyovn.command_io.ctl_client import time_of_day
 from pyovn.core.lab_files import ENVIRONMENT, LOG, PROMPT_SOCKET
 from pyovn.lab.compute import Compute
+from pyovn.lab.lab_file import has_private_data
 from pyovn.lab.mistake import Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.prompt import Prompt
@@ -95,7 +96,7 @@ class PromptClient(Client):
             traceback.print_exc()
             text = " ".join(f"{type(error).__name__}: {error}".split())
             outcome = Outcome(err=f"pyovn lab: unexpected error ({text})\n", status=UNEXPECTED)
-        return _reply(outcome, files)
+        return _reply(outcome, files) | {"private": bool(files) and has_private_data(self._prompt.cloud)}
 
 
 def _reply(outcome: Outcome, files: dict[str, bytes]) -> dict[str, Any]:
@@ -185,7 +186,7 @@ def _offer(
     cloud.time_of_day = time_of_day()
     # The hosts' heartbeats still have the earlier date.
     cloud.sync()
-    with closing(MappedPrompt(cloud, topology, write_file)) as prompt:
+    with closing(MappedPrompt(cloud, topology, partial(write_file, cloud))) as prompt:
         for line in options.all("command"):
             if status := run_line(prompt, line, options):
                 return status

@@ -17,6 +17,8 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, Protocol
 
+from pyovn.runtime.io.private_files import open_private
+
 FORMAT = "pyovn tape 1"
 FILE = "tape"
 
@@ -48,7 +50,7 @@ class Recorder:
 
     def __init__(self, folder: str) -> None:
         try:
-            self._file = open(f"{folder}/{FILE}", "wb", buffering=1 << 16)  # noqa: SIM115 (kept open for as long as the process lives)
+            self._file = open(f"{folder}/{FILE}", "wb", buffering=1 << 16, opener=open_private)  # noqa: SIM115 (kept open for as long as the process lives)
         except OSError as error:
             raise TapeError(f"{error.filename}: {error.strerror}") from None
         self.seed = int.from_bytes(os.urandom(8))

@@ -19,6 +19,7 @@ from pyovn.core.paths import lock_file_of
 from pyovn.ovsdb.storage.database_file import FindClasses, World
 from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
 from pyovn.runtime.io.folders import sync_folder
+from pyovn.runtime.io.private_files import permissions_of
 
 MODE = 0o640
 """Readable by the owner and group only, because a database may contain secrets."""
@@ -134,7 +135,10 @@ class Disk:
         return DiskFile(os.open(target, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, MODE))
 
     def replace(self, path: str, by: str) -> None:
-        """Atomically replace `path` by the file `by`."""
+        """Atomically replace `path` by the file `by`, which gets no permissions for others that `path` lacks."""
+        mode = permissions_of(by)
+        if excess := (mode & 0o077 & ~permissions_of(path)):
+            os.chmod(by, mode & ~excess)
         os.replace(by, path)
 
     def sync_folder(self, path: str) -> None:
