@@ -16,7 +16,8 @@ from pyovn.diagnostics.tools.doctor.system import CannotCheck, failure_of
 from pyovn.programs import ovn_controller, ovn_northd, ovs_vswitchd, ovsdb_server
 from pyovn.replacement import central_checks, host_checks
 from pyovn.replacement.installation import Installation
-from pyovn.replacement.results import Concern, Obstacle, Step
+from pyovn.replacement.ownership import first_exposure, own_code
+from pyovn.replacement.results import Concern, Obstacle, Step, Unsafe
 
 Check = Callable[[Installation], Iterator[Concern]]
 
@@ -63,6 +64,23 @@ def run_checks(installation: Installation, step: Step, *, to_pyovn: bool) -> Non
             reason = f"found no running {step.program}" if is_absent else str(error)
             reasons.setdefault(reason, []).append(name)
     step.not_checked = [f"{', '.join(names)}: {reason}" for reason, names in reasons.items()]
+
+
+def check_ownership(installation: Installation, step: Step) -> None:
+    """Add an obstacle if another user could change pyovn's daemon, or the original that runs in its absence."""
+    files = installation.files(step.program)
+    paths = [file.record for file in files]
+    if step.program != SCHEMAS:
+        paths += own_code()
+    try:
+        # The owner of the installation can change its programs anyway.
+        exposure = first_exposure(paths, os.stat(files[0].prefix).st_uid)
+    except OSError as error:
+        step.not_checked.append(f"ownership: {error.filename}: {error.strerror}")
+        return
+    if exposure:
+        problem = f"{exposure.users} can change {exposure.path}, and so decide what root runs"
+        step.obstacles.append(Unsafe(problem, "let only root write there; unpack the bundle anew in /opt, as root"))
 
 
 def conflicts(installation: Installation, program: str, afterwards: Collection[str]) -> Iterator[Concern]:

@@ -53,13 +53,17 @@ def overriding(variable: str) -> tuple[str, ...]:
     return (variable,)
 
 
+def current_bundle() -> Path | None:
+    """The link to the newest build, if this process runs from the bundle."""
+    return Path(sys.prefix).with_name("current") if Path(sys.prefix, "COMPONENTS").exists() else None
+
+
 def own_program(name: str) -> Path:
     """The path of one of pyovn's daemons, which has been tried. In the bundle, that path follows upgrades."""
     if not commands.is_ours(name):
         raise ReplacementError("this installation of pyovn has no daemons; use /opt/pyovn/bin/pyovn of the bundle")
-    program = Path(commands.program(name))
-    if Path(sys.prefix, "COMPONENTS").exists():
-        program = Path(sys.prefix).with_name("current") / "bin" / name
+    bundle = current_bundle()
+    program = bundle / "bin" / name if bundle else Path(commands.program(name))
     output_of(program, "--help")
     return program
 

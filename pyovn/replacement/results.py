@@ -19,6 +19,10 @@ class Obstacle(Concern):
     """A concern that means an outage or lost data."""
 
 
+class Unsafe(Obstacle):
+    """An obstacle that would let another user act as root. It also applies to a step that is only repeated."""
+
+
 @dataclass
 class Step:
     program: str

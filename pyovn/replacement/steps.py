@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -10,11 +9,12 @@ from contextlib import ExitStack, contextmanager, suppress
 from pyovn.diagnostics.tools.doctor.replaced import SCHEMAS
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.replacement import ReplacementError
-from pyovn.replacement.checks import conflicts, run_checks
+from pyovn.replacement.checks import check_ownership, conflicts, run_checks
 from pyovn.replacement.contents import schema_for, script_for
 from pyovn.replacement.databases import StoredDatabase, is_older
 from pyovn.replacement.files import State
 from pyovn.replacement.installation import DATABASES, Installation
+from pyovn.replacement.lock import locked
 from pyovn.replacement.processes import Running
 from pyovn.replacement.restarts import is_outdated, restart_commands
 from pyovn.replacement.results import Concern, Step
@@ -76,14 +76,18 @@ def _judged(installation: Installation, program: str, afterwards: Collection[str
         is_running = step.running == ["pyovn" if to_pyovn else "upstream"]
         is_running &= all(file.original.exists() for file in installation.files(program))
 
-    if is_in_place and not _outdated(installation, program):
-        step.verdict = DONE
-        return step
-    if not is_running:
-        run_checks(installation, step, to_pyovn=to_pyovn)
-    step.obstacles = step.obstacles or list(conflicts(installation, program, afterwards))
+    is_done = is_in_place and not _outdated(installation, program)
+    if not is_done:
+        if not is_running:
+            run_checks(installation, step, to_pyovn=to_pyovn)
+        step.obstacles = step.obstacles or list(conflicts(installation, program, afterwards))
+    if to_pyovn and (program != SCHEMAS or installation.needs_schemas):
+        check_ownership(installation, step)
+
     if step.obstacles:
         step.verdict = BLOCKED
+    elif is_done:
+        step.verdict = DONE
     else:
         step.verdict = NOT_CHECKED if step.not_checked else READY
     return step
@@ -120,12 +124,7 @@ def exclusive(installation: Installation, programs: Sequence[str]) -> Iterator[N
         for prefix in sorted({file.prefix for file in files}):
             if not os.access(prefix, os.W_OK):
                 raise ReplacementError(f"{prefix} is not writable; run this as root, or when the image is built")
-            lock = os.open(prefix, os.O_RDONLY)
-            locks.callback(os.close, lock)
-            try:
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError:
-                raise ReplacementError("another `pyovn replace` or `pyovn restore` is running") from None
+            locks.enter_context(locked(prefix))
         # Daemons of other users must reach the originals.
         locks.callback(os.umask, os.umask(0o022))
         yield

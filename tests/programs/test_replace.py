@@ -6,6 +6,7 @@ import os
 import shlex
 import subprocess
 import sys
+from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -17,6 +18,7 @@ from pyovn.diagnostics.tools.doctor import replaced
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.ovsdb.storage.log import encode
 from pyovn.programs.subcommands import replace as commands
+from pyovn.replacement import ownership, steps
 from pyovn.replacement.files import InstalledFile, State
 from pyovn.replacement.installation import Installation
 from pyovn.replacement.processes import Running
@@ -42,8 +44,11 @@ def old_schema(name):
 
 
 @pytest.fixture
-def prefix(tmp_path, monkeypatch):
+def prefix(tmp_path, monkeypatch, request):
     monkeypatch.setattr(os, "environ", {"PATH": "/nonexistent"})
+    # The Python of the tests may belong to anybody.
+    monkeypatch.setattr(ownership, "_python_installation", list)
+    request.addfinalizer(partial(os.umask, os.umask(0o022)))
     top = tmp_path / "with space"
     files = dict.fromkeys(DAEMONS, ORIGINAL)
     files["share/ovn/scripts/ovn-lib"] = LIBRARY.format("OVN", top)
@@ -91,9 +96,9 @@ def test_both_commands_can_be_repeated_and_leave_nothing_behind(prefix, pyovn):
 
 def test_check_changes_nothing_and_does_not_pass_what_it_cannot_see(prefix, pyovn):
     before = files_in(prefix)
-    steps = json.loads(pyovn("replace --check --json", 2))["steps"]
-    assert [step["program"] for step in steps if step["verdict"] != "not checked"] == ["schemas"]
-    assert (steps[0]["program"], steps[-1]["program"]) == ("ovn-controller", "ovn-northd")
+    plan = json.loads(pyovn("replace --check --json", 2))["steps"]
+    assert [step["program"] for step in plan if step["verdict"] != "not checked"] == ["schemas"]
+    assert (plan[0]["program"], plan[-1]["program"]) == ("ovn-controller", "ovn-northd")
     assert files_in(prefix) == before
 
 
@@ -152,11 +157,101 @@ def test_switch_that_is_cleaning_up_is_not_asked_for_its_flows(prefix, monkeypat
     ]
 
 
-def test_second_command_is_refused(prefix, pyovn, request):
-    lock = os.open(prefix, os.O_RDONLY)
-    request.addfinalizer(lambda: os.close(lock))
-    fcntl.flock(lock, fcntl.LOCK_EX)
-    assert "is running" in pyovn("replace ovn-controller", 2)
+def test_second_command_is_refused_by_a_lock_that_no_other_user_can_open(prefix, pyovn):
+    before = files_in(prefix)
+    with steps.exclusive(Installation([str(prefix)], 1), ["ovn-controller"]):
+        assert "is running" in pyovn("replace ovn-controller", 2)
+        assert "is running" in pyovn("restore ovn-controller", 2)
+        (lock,) = files_in(prefix).keys() - before.keys()
+        assert not lock.stat().st_mode & 0o077
+    assert files_in(prefix) == before
+
+
+def test_locks_on_readable_files_do_not_block_restore(prefix, pyovn, request):
+    before = files_in(prefix)
+    pyovn("replace ovn-controller")
+    for path in (prefix, *prefix.rglob("*")):
+        lock = os.open(path, os.O_RDONLY)
+        request.addfinalizer(partial(os.close, lock))
+        fcntl.flock(lock, fcntl.LOCK_EX)
+    pyovn("restore --force ovn-controller")
+    assert files_in(prefix) == before
+
+
+def test_read_lock_on_a_stale_pid_file_does_not_count_as_a_daemon(prefix):
+    (prefix / "run").mkdir()
+    (prefix / "run/ovn-controller.pid").write_text("1\n")
+    hold = "import fcntl, sys; file = open(sys.argv[1]); fcntl.lockf(file, fcntl.LOCK_SH); print(); sys.stdin.read()"
+    command = [sys.executable, "-uc", hold, prefix / "run/ovn-controller.pid"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        process.stdout.readline()
+        assert Installation([str(prefix)], 1).is_stopped
+
+
+@pytest.fixture
+def bundle(prefix, tmp_path, monkeypatch):
+    """The directory of an imitated bundle, from which the commands seem to run."""
+    top = tmp_path / "opt/pyovn"
+    for name in ("COMPONENTS", "bin/ovn-central", "bin/ovn-controller", "lib/module.py", "../../elsewhere/library"):
+        file = Path(os.path.normpath(top / "1.0" / name))
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text("#!/bin/sh\n")
+        file.chmod(0o755)
+    (top / "current").symlink_to("1.0")
+    (top / "1.0/lib/library").symlink_to("../../../elsewhere/library")
+    monkeypatch.setattr(sys, "prefix", str(top / "1.0"))
+    monkeypatch.setattr(sys, "executable", str(top / "1.0/bin/python3"))
+    return top
+
+
+EXPOSED = ["..", ".", "1.0", "1.0/bin/ovn-controller", "1.0/lib", "1.0/lib/module.py", "../elsewhere"]
+
+
+@pytest.mark.parametrize("name", EXPOSED)
+@pytest.mark.parametrize("change", ["owner", "group write", "other write"])
+def test_bundle_that_another_user_can_change_is_an_obstacle(prefix, pyovn, bundle, name, change):
+    exposed = (bundle / name).resolve()
+    if change != "owner":
+        exposed.chmod(0o775 if change == "group write" else 0o757)
+    elif os.geteuid():
+        pytest.skip("needs root")
+    else:
+        os.chown(exposed, 65534, -1)
+    before = files_in(prefix)
+    assert f"can change {exposed}, " in pyovn("replace ovn-controller", 1)
+    assert files_in(prefix) == before
+
+
+@pytest.mark.parametrize(("name", "status"), [("..", 0), ("1.0/lib", 1)])
+def test_sticky_directory_is_safe_only_above_the_bundle(pyovn, bundle, name, status):
+    (bundle / name).chmod(0o1777)
+    pyovn("replace ovn-controller", status)
+
+
+def test_link_to_a_name_that_another_user_can_create_is_an_obstacle(pyovn, bundle):
+    (bundle / "../elsewhere/library").unlink()
+    (bundle / "../elsewhere").chmod(0o1777)
+    assert "elsewhere, " in pyovn("replace ovn-controller", 1)
+
+
+def test_unsafe_bundle_is_reported_after_the_replacement_too(pyovn, bundle):
+    pyovn("replace ovn-controller")
+    (bundle / "1.0/lib").chmod(0o777)
+    assert "blocked" in pyovn("replace --check ovn-controller", 1)
+    assert "nothing was changed" in pyovn("replace ovn-controller", 1)
+    pyovn("restore --force ovn-controller")
+
+
+def test_installation_from_a_wheel_is_examined_with_its_python_and_its_dependencies():
+    directories = ownership.own_code()
+    for file in (ownership.__file__, json.__file__, pytest.__file__, BIN / "ovn-controller"):
+        assert any(map(Path(file).is_relative_to, directories)), file
+
+
+def test_original_is_not_kept_where_another_user_can_change_it(prefix, pyovn):
+    (prefix / "lib").mkdir()
+    (prefix / "lib").chmod(0o777)
+    assert f"can change {prefix}/lib, " in pyovn("replace schemas", 1)
 
 
 @pytest.mark.parametrize("verbs", [["restore"], ["replace", "restore"]])

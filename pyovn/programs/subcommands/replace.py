@@ -19,7 +19,7 @@ from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.replacement import ReplacementError, steps
 from pyovn.replacement.files import State
 from pyovn.replacement.installation import Installation
-from pyovn.replacement.results import Plan, Step
+from pyovn.replacement.results import Plan, Step, Unsafe
 
 _SHARED_USAGE = """
 PROGRAM is ovn-controller, ovs-vswitchd, ovsdb-server, ovn-northd or schemas. The last means the northbound and
@@ -137,7 +137,7 @@ def _run(verb: str, options: Options) -> int:
 def _is_refused(step: Step, *, to_pyovn: bool) -> bool:
     """A running daemon is not replaced unchecked. On the way back, the checks say which doubts are obstacles."""
     if step.state is (State.REPLACED if to_pyovn else State.ORIGINAL):
-        return False
+        return any(isinstance(obstacle, Unsafe) for obstacle in step.obstacles)
     return bool(step.obstacles or (to_pyovn and step.running and step.not_checked))
 
 

@@ -65,6 +65,7 @@ def check_free(name: str) -> None:
 
 def _holder(fd: int) -> int | None:
     """The process that has locked the file: None if none has, and 0 if it is outside this pid namespace."""
-    query = struct.pack(_FLOCK, fcntl.F_WRLCK, _SEEK_SET, 0, 0, 0)
+    # This query finds only a write lock. Every user can take a read lock, because every user can read the file.
+    query = struct.pack(_FLOCK, fcntl.F_RDLCK, _SEEK_SET, 0, 0, 0)
     kind, _, _, _, pid = struct.unpack(_FLOCK, fcntl.fcntl(fd, fcntl.F_GETLK, query))
     return None if kind == fcntl.F_UNLCK else int(pid)
