@@ -29,16 +29,18 @@ class Host(NamedTuple):
     transport_zones: tuple[str, ...]
     ips: frozenset[str]
     types: frozenset[str]
+    description: str = ""
+    """A tool's own words in place of the name, such as "this host"."""
 
     @property
     def title(self) -> str:
         """The name for messages."""
-        return title_of(self)
+        return self.description or title_of(self)
 
     @property
     def machine(self) -> str:
         """The name for the `host` of a fix that changes this host."""
-        return as_machines(self.title, [self])
+        return self.description or as_machines(self.title, [self])
 
     @property
     def mappings(self) -> dict[str, str]:

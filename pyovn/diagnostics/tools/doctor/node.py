@@ -651,7 +651,8 @@ class Node:
         """This host according to its own settings. It needs no Chassis row."""
         ips = frozenset(map(canonical_ip, listed(HostIds.ovn_encap_ip(self.settings))))
         types, zones = (listed(self.settings.get(key)) for key in (HostIds.ovn_encap_type, HostIds.ovn_transport_zones))
-        return Host("", HostIds.system_id(self.settings), THIS_HOST, self.settings, zones, ips, frozenset(types))
+        name = HostIds.system_id(self.settings)
+        return Host("", name, THIS_HOST, self.settings, zones, ips, frozenset(types), description=THIS_HOST)
 
     @property
     def is_unregistered(self) -> bool:

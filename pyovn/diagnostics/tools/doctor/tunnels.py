@@ -290,7 +290,7 @@ def _broken_tunnels(node: Node) -> Iterator[Fault]:
     for at, tunnel in enumerate(tunnels(node)):
         # Describe the peer by the tunnel alone, because this fault may also cut the host off from the southbound
         # database.
-        peer = own._replace(hostname="its peer", ips=frozenset([remote_of(tunnel)]))
+        peer = own._replace(description="its peer", ips=frozenset([remote_of(tunnel)]))
         if Kind.ADDRESS_FAMILY in obstacles(own, peer):
             hosts = [own, *(own._replace(ips=frozenset([address])) for address in peers)]
             yield from_catalogue(
