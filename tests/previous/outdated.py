@@ -41,11 +41,19 @@ _MOVED_CLIENT = Edit(
     "command_io.ctl_client",
     "Internals: the old name of this module still works, but it loads more modules than the commands do.",
 )
+_READ_ONLY_LOCK = Edit(
+    "ovsdb/test_large_messages.py",
+    '(("lock",), ANYBODY, True,',
+    "((), ANYBODY, True,",
+    "A wrong result: a client of a read-only remote got a lock, which upstream refuses.",
+)
 
 EDITS = {
+    "26.3.11": (_READ_ONLY_LOCK,),
     "26.3.10": (
         *_PING_TIMES,
         _RUN_ON,
+        _READ_ONLY_LOCK,
         _MOVED_CLIENT,
         _STORES_WITHOUT_SCHEMA,
         _NEW_PROMPT_COMMANDS,
@@ -61,6 +69,7 @@ EDITS = {
     "26.3.9": (
         *_PING_TIMES,
         _RUN_ON,
+        _READ_ONLY_LOCK,
         _MOVED_CLIENT,
         _STORES_WITHOUT_SCHEMA,
         _NEW_PROMPT_COMMANDS,
