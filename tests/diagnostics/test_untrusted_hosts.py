@@ -92,3 +92,22 @@ def test_report_cannot_be_attached_to_another_host(net):
     (finding,) = problems(net, "useless setting")
     assert finding["fix"] == "ovs-vsctl remove Open_vSwitch . external_ids ovn-remote"
     assert finding["run_on"] == CHASSIS
+
+
+@pytest.mark.parametrize("tool", ["pyovn doctor", "pyovn why vm1 vm2", "pyovn problems", "pyovn preview lsp-del vm2"])
+def test_no_tool_lets_a_column_of_a_host_add_a_line(net, tool):
+    text = atom(f"x\n{INJECTED}")
+    columns = [f"hostname={text}", f"transport_zones={text}", f"other_config:ovn-bridge-mappings={text}"]
+    net.must("central1", shlex.join(["ovn-sbctl", "set", "Chassis", CHASSIS, *columns]))
+    net.must("central1", "ovn-sbctl chassis-add h2 geneve 192.0.2.2")
+    net.must("central1", shlex.join(["ovn-sbctl", "set", "Chassis", "h2", f"transport_zones={text}"]))
+    lines = net.sh("central1", tool).out.splitlines()
+    assert lines and not any(line.startswith(INJECTED) for line in lines)
+
+    def check_fixes(entry):
+        for command in [entry.get("fix") or "", *entry.get("remedy", ()), *entry.get("guesses", ())]:
+            assert "\n" not in command
+        return entry
+
+    program, verb, *words = tool.split()
+    json.loads(net.sh("central1", shlex.join([program, verb, "--json", *words])).out, object_hook=check_fixes)

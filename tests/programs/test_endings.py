@@ -95,7 +95,6 @@ pyovn.main()"""
     ("failure", "said"),
     [
         ("TypeError('two\\nlines')", "TypeError: two lines"),
-        ("MemoryError", "MemoryError"),
         ("BrokenPipeError", "BrokenPipeError"),
     ],
 )
@@ -103,6 +102,13 @@ def test_unexpected_exception_is_one_line_with_the_status_of_unknown(failure, sa
     assert failing_pyovn(failure, "why") == (
         2,
         f"pyovn: unexpected error ({said}); `pyovn --traceback COMMAND` shows where it happened\n",
+    )
+
+
+def test_exhausted_memory_is_not_called_unexpected():
+    assert failing_pyovn("MemoryError", "why") == (
+        2,
+        "pyovn: there is not enough memory for this command and its input\n",
     )
 
 
