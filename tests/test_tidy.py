@@ -102,6 +102,17 @@ DOORS_TO_THE_SYSTEM = {
     "pyovn/lab/lab_file.py": "pyovn.runtime.io.private_files.",
 }
 """The modules that use the operating system and that a simulation may import, for `Network.sockets` and `save`."""
+READERS_OF_ADDRESSES = (
+    "catalogue/", "cli/", "controller/", "diagnostics/", "interconnect/", "lab/cloud_copy/", "logical/", "northd/",
+    "schemas/", "vtep/",
+)  # fmt: skip
+"""The directories that read addresses from rows and command lines. They use `packet/address_list.py` for that."""
+ADDRESSES_FROM_ELSEWHERE = (
+    "controller/kernel/",  # netlink messages
+    "diagnostics/tools/doctor/firewall.py",  # the rules of iptables and nftables
+    "diagnostics/tools/map/server.py",  # the Host header of HTTP
+)
+LAX_PARSERS = {"ipaddress", "ipaddress.ip_address", "ipaddress.ip_interface", "ipaddress.ip_network"}
 VAGUE_NAMES = {"utils", "util", "helpers", "helper", "common", "base", "manager", "misc"}
 
 
@@ -190,6 +201,17 @@ def check_imports(path: Path, tree: ast.Module) -> Iterator[str]:
         if there and there in LEVEL and here in LEVEL and there != here:
             if LEVEL[there] >= LEVEL[here]:
                 yield f"imports {module}, which is not in a lower row of LAYERS"
+
+
+def check_address_parsers(name: str, tree: ast.Module) -> Iterator[str]:
+    if is_within(name, READERS_OF_ADDRESSES) and not is_within(name, ADDRESSES_FROM_ELSEWHERE):
+        for module in LAX_PARSERS.intersection(imports(tree)):
+            yield f"imports {module}; parse addresses with packet/address_list.py or packet/address_objects.py"
+
+
+@pytest.mark.parametrize("line", ["import ipaddress", "from ipaddress import IPv4Address, ip_network"])
+def test_second_parser_for_addresses_is_detected(line: str) -> None:
+    assert list(check_address_parsers("pyovn/northd/vips.py", ast.parse(line)))
 
 
 def uses_of_the_system(tree: ast.Module) -> set[str]:
@@ -323,6 +345,7 @@ def faults(path: Path) -> Iterator[str]:
     if path.is_relative_to(ROOT / "pyovn"):
         yield from (*check_imports(path, tree), *check_words(tree), *check_prose(text), *check_name(path))
         yield from check_conditions(tree)
+        yield from check_address_parsers(name_of(path), tree)
         if "reach_packages()" in text:
             yield from check_early_imports(tree)
 

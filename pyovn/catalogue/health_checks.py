@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from ipaddress import IPv4Interface, IPv6Interface, ip_address
+from ipaddress import IPv4Interface, IPv6Interface
 from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fault, Row, fault_of
 from pyovn.catalogue.fix import Blank, Fix, Guess, atom, joined, nbctl
 from pyovn.catalogue.kinds import Kind
+from pyovn.packet.address_objects import as_address
 
 
 class Backend(NamedTuple):
@@ -58,7 +59,7 @@ def unanswerable(source: str, own: Collection[str], routers: Sequence[IPv4Interf
     """The reason why a backend with the addresses `own` cannot answer probes from `source`; empty if it can."""
     if source in own:
         return "its own address"
-    address = ip_address(source)
+    address = as_address(source)
     subnets = [router.network for router in routers if router.version == address.version == 4]
     covering = [subnet for subnet in subnets if address in subnet]
     if subnets and not covering:
@@ -79,7 +80,7 @@ def _mapping_fix(backend: Backend) -> Fix:
 
 def _free_address(backend: Backend) -> str:
     """The highest address of the backend's subnet that no port has, or a placeholder."""
-    own = ip_address(backend.address)
+    own = as_address(backend.address)
     for subnet in (router.network for router in backend.routers if own in router.network):
         taken = {own, *(router.ip for router in backend.routers)}
         for offset in range(subnet.num_addresses - 2, 0, -1):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from ipaddress import ip_address
 from typing import NamedTuple
 
 from pyovn.catalogue.entries import entries_listing, with_address
@@ -17,6 +16,7 @@ from pyovn.core.value import replace
 from pyovn.logical.port_security import allows_source, entries_in_effect
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import parse_address_lists
+from pyovn.packet.address_objects import as_address
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
@@ -210,7 +210,7 @@ def forbidden_virtual_ip(port: Port, parents: Mapping[str, tuple[str, ...]]) -> 
     `parents` has the `port_security` of each that exists.
     """
     try:
-        address = ip_address(SwitchPortOptions.virtual_ip(port.options))
+        address = as_address(SwitchPortOptions.virtual_ip(port.options))
     except ValueError:
         return None
     words: list[str] = []

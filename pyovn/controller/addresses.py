@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from ipaddress import ip_address
 
-from pyovn.packet.address_list import parse_address_list
+from pyovn.packet.address_list import parse_address_list, parse_host
 
 
 def ip_number(text: str) -> tuple[int, int] | None:
     """Version and number of an IP address; None if it is invalid."""
-    try:
-        address = ip_address(text)
-    except ValueError:
-        return None
-    return address.version, int(address)
+    address = parse_host(text)
+    return None if address is None else (address.version, address.number)
 
 
 def first_mac(addresses: Sequence[str]) -> int | None:

@@ -8,7 +8,6 @@ routing daemon adds to the same table become `Learned_Route` rows.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import IPv6Address, ip_address, ip_network
 from itertools import product
 from typing import NamedTuple
 
@@ -19,6 +18,7 @@ from pyovn.controller.host.interfaces import interface_of
 from pyovn.controller.host.settings import is_true, setting
 from pyovn.core.number import whole_number
 from pyovn.ovsdb.operation import Delete, Insert, Operation, by_uuid
+from pyovn.packet.address_list import parse_host, parse_prefix
 from pyovn.query import Engine, each, index, query, some
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.nb_settings import RouterOptions
@@ -172,10 +172,8 @@ def _announced(db: Engine, ref: str) -> Iterator[tuple[str, Route]]:
 
 def _network(text: str) -> str:
     """An IP prefix in canonical form; empty if it is invalid."""
-    try:
-        return str(ip_network(text, strict=False))
-    except ValueError:
-        return ""
+    prefix = parse_prefix(text)
+    return "" if prefix is None else prefix.network.with_length
 
 
 def _next_hop(text: str, version: int) -> str:
@@ -183,10 +181,10 @@ def _next_hop(text: str, version: int) -> str:
 
     An IPv4 prefix may have an IPv6 next hop, but Linux refuses the reverse.
     """
-    try:
-        return str(IPv6Address(text) if version == 6 else ip_address(text))
-    except ValueError:
+    address = parse_host(text)
+    if address is None or (version == 6 and address.version == 4):
         return ""
+    return str(address)
 
 
 ANNOUNCED = index((sb.AdvertisedRoute, _announced))

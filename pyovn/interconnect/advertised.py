@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.interconnect.addresses import Prefix, is_next_hop, parse_prefix, parse_vip
+from pyovn.interconnect.addresses import is_link_local, is_next_hop, parse_vip
 from pyovn.interconnect.attachments import OF_ROUTER, Attachment, port_settings, route_filter, zone_settings
 from pyovn.interconnect.learned import source_of
 from pyovn.interconnect.transit import transit_of
 from pyovn.interconnect.zone import my_zone
+from pyovn.packet.address_list import IpAddress, parse_prefix
 from pyovn.query import Engine, each, index, query
 from pyovn.query.edits.values import Edit, Remove, differing, differing_key, new
 from pyovn.schemas import ic_sb, nb, sb
@@ -25,7 +26,7 @@ class RouteKey(NamedTuple):
 
     transit: str
     table: str
-    prefix: Prefix
+    prefix: IpAddress
     next_hop: str
 
 
@@ -47,7 +48,9 @@ class Offer(NamedTuple):
         return RANK[self.rank]
 
 
-def offers(db: Engine, router: str, prefix: Prefix, table: str | None, what: tuple[str, str, str]) -> Iterator[Offer]:
+def offers(
+    db: Engine, router: str, prefix: IpAddress, table: str | None, what: tuple[str, str, str]
+) -> Iterator[Offer]:
     """Yields a candidate advertisement of `prefix` for each of the router's transit switch ports that uses route table
     `table` (None: any).
 
@@ -55,7 +58,7 @@ def offers(db: Engine, router: str, prefix: Prefix, table: str | None, what: tup
     """
     zone = zone_settings(db)
     origin, source, noun = what
-    if not zone.advertises.any or prefix.is_link_local or (prefix.length == 0 and not zone.advertises.default):
+    if not zone.advertises.any or is_link_local(prefix) or (prefix.length == 0 and not zone.advertises.default):
         return
     for attachment in OF_ROUTER(db, router):
         settings = port_settings(db, attachment.lrp)
@@ -69,7 +72,7 @@ def offers(db: Engine, router: str, prefix: Prefix, table: str | None, what: tup
             yield Offer(RANK.index(origin), source, key, router, settings.tag, noun)
 
 
-def next_hop_of(attachment: Attachment, prefix: Prefix) -> str:
+def next_hop_of(attachment: Attachment, prefix: IpAddress) -> str:
     """The router's address on the transit switch, of the prefix's family; empty if it has none."""
     return attachment.addresses.ipv4 if prefix.version == 4 else attachment.addresses.ipv6
 
@@ -155,7 +158,7 @@ def key_of(row: ic_sb.Route) -> RouteKey | None:
     prefix = parse_prefix(row.ip_prefix)
     next_hop = parse_prefix(row.nexthop)
     return (
-        RouteKey(row.transit_switch, row.route_table, prefix, next_hop.address)
+        RouteKey(row.transit_switch, row.route_table, prefix, str(next_hop))
         if prefix is not None and next_hop is not None
         else None
     )
@@ -192,7 +195,7 @@ def route(db: Engine, offer: Offer) -> Iterator[Edit]:
             transit_switch=key.transit,
             availability_zone=zone,
             route_table=key.table,
-            ip_prefix=str(key.prefix),
+            ip_prefix=key.prefix.with_length,
             nexthop=key.next_hop,
             origin=offer.origin,
             external_ids=ids,

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.interconnect.addresses import PortAddresses, Prefix, parse_port_addresses, parse_prefix, parse_prefixes
+from pyovn.interconnect.addresses import PortAddresses, parse_port_addresses, parse_prefixes
 from pyovn.interconnect.switch_ports import OTHER_KIND, lsp_named
 from pyovn.interconnect.transit import SWITCHES
 from pyovn.interconnect.zone import my_zone
+from pyovn.packet.address_list import IpAddress, parse_prefix
 from pyovn.query import Engine, each, index, projection, query
 from pyovn.schemas import ic_sb, nb
 from pyovn.schemas.ic_sb_settings import TransitPortIds
@@ -79,7 +80,7 @@ class GlobalRouteOptions(NamedTuple):
 
     advertises: Traffic
     learns: Traffic
-    denied: tuple[Prefix, ...]
+    denied: tuple[IpAddress, ...]
 
 
 @projection
@@ -100,7 +101,7 @@ class PortRouteOptions(NamedTuple):
     table: str
     tag: str
     filter_tag: str
-    networks: tuple[Prefix, ...]
+    networks: tuple[IpAddress, ...]
 
 
 @projection
@@ -123,11 +124,11 @@ def port_settings(db: Engine, ref: str) -> PortRouteOptions:
 class RouteFilter(NamedTuple):
     """An allow list and a deny list of prefixes. The deny list takes precedence."""
 
-    allowed: tuple[Prefix, ...] | None
+    allowed: tuple[IpAddress, ...] | None
     """The allowed prefixes; None allows all."""
-    denied: tuple[Prefix, ...]
+    denied: tuple[IpAddress, ...]
 
-    def passes(self, prefix: Prefix) -> bool:
+    def passes(self, prefix: IpAddress) -> bool:
         if any(held.holds(prefix) for held in self.denied):
             return False
         return self.allowed is None or any(held.holds(prefix) for held in self.allowed)
@@ -136,7 +137,7 @@ class RouteFilter(NamedTuple):
 @projection
 def listed(
     db: Engine, table: type[nb.LogicalRouter] | type[nb.LogicalRouterPort], ref: str, option: str
-) -> tuple[Prefix, ...] | None:
+) -> tuple[IpAddress, ...] | None:
     """The prefixes in an option; None if it is not set."""
     row = db.get(table, ref)
     text = row.options.get(option, "") if row else ""

@@ -9,9 +9,10 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.interconnect.addresses import Prefix, is_next_hop, parse_prefix, parse_vip
+from pyovn.interconnect.addresses import is_link_local, is_next_hop, parse_vip
 from pyovn.interconnect.attachments import ON_SWITCH, Attachment, port_settings, route_filter, zone_settings
 from pyovn.interconnect.zone import my_zone
+from pyovn.packet.address_list import IpAddress, parse_prefix
 from pyovn.query import Engine, each, index, projection, query
 from pyovn.query.edits.values import Edit, Join, Part, new
 from pyovn.schemas import ic_sb, nb, sb
@@ -83,19 +84,16 @@ def balancers_of(db: Engine, router: str) -> tuple[str, ...]:
 
 
 @query
-def vips_of(db: Engine, router: str) -> tuple[Prefix, ...]:
+def vips_of(db: Engine, router: str) -> tuple[IpAddress, ...]:
     rows = [db.get(nb.LoadBalancer, ref) for ref in balancers_of(db, router)]
     return tuple(vip for row in rows if row for text in row.vips if (vip := parse_vip(text)) is not None)
 
 
-def has_own(db: Engine, router: str, route: ic_sb.Route, prefix: Prefix) -> bool:
+def has_own(db: Engine, router: str, route: ic_sb.Route, prefix: IpAddress) -> bool:
     """Whether a router has its own route to a prefix: configured, from a protocol, or a VIP."""
     if CONFIGURED(db, (router, route.route_table, route.ip_prefix)) or FROM_PROTOCOLS(db, (router, route.ip_prefix)):
         return True
-    whole = (
-        Prefix(prefix.version, prefix.network << (128 if prefix.version == 6 else 32) - prefix.length, prefix.length)
-        == prefix
-    )
+    whole = prefix.network == prefix
     return whole and any(prefix.holds(vip) for vip in vips_of(db, router))
 
 
@@ -107,7 +105,7 @@ def _routes_to_learn(db: Engine, ref: str) -> Iterator[RouteToLearn]:
         return
     prefix = parse_prefix(route.ip_prefix)
     next_hop = parse_prefix(route.nexthop)
-    if prefix is None or next_hop is None or not is_next_hop(next_hop) or prefix.is_link_local:
+    if prefix is None or next_hop is None or not is_next_hop(next_hop) or is_link_local(prefix):
         return
     if prefix.length == 0 and not wants.default:
         return
@@ -127,7 +125,7 @@ def is_of_another(route: ic_sb.Route, router: str, zone: str) -> bool:
     return UUID.fullmatch(owner) is not None and owner != router
 
 
-def is_learned(db: Engine, attachment: Attachment, route: ic_sb.Route, parsed: tuple[Prefix, Prefix]) -> bool:
+def is_learned(db: Engine, attachment: Attachment, route: ic_sb.Route, parsed: tuple[IpAddress, IpAddress]) -> bool:
     """Whether the attached router should learn `route` from this transit switch.
 
     `parsed` is the route's (prefix, next hop).

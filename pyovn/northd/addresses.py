@@ -1,4 +1,4 @@
-"""Parses northbound addresses, "MAC [IP[/LEN]…]", into the canonical texts that flows use.
+"""Northbound addresses as the canonical texts that flows use. `packet/address_list.py` defines their syntax.
 
 MAC addresses are written in lower case with two digits per octet, and IPv6 addresses in their shortest form (RFC 5952).
 """
@@ -6,22 +6,15 @@ MAC addresses are written in lower case with two digits per octet, and IPv6 addr
 from __future__ import annotations
 
 import re
-from ipaddress import IPv4Interface, IPv6Address, ip_address, ip_interface
 from typing import NamedTuple
 
 from pyovn.core.caches import clearable_cache
 from pyovn.packet import address as numbers
 from pyovn.packet import ipv6 as ipv6_packet
-from pyovn.packet.address_list import parse_address_list
+from pyovn.packet.address_list import IpAddress, parse_address_list, parse_prefix
 
 _PLAIN_MAC = re.compile(r"(?:[0-9a-f]{2}:){5}[0-9a-f]{2}")
 """A MAC address in the form that `parse_mac` returns."""
-
-_OCTET = r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
-_IPV4 = re.compile(rf"(?:{_OCTET}\.){{3}}{_OCTET}")
-_MAC_AND_IPV4 = re.compile(f"({_PLAIN_MAC.pattern}) ({_IPV4.pattern})")
-"""The addresses of most VMs, which are canonical already."""
-_LENGTHS = frozenset(map(str, range(33)))
 
 
 class Network(NamedTuple):
@@ -80,38 +73,34 @@ def parse_mac(text: str) -> str | None:
 
 @clearable_cache(65536)
 def parse_network(text: str) -> Network | None:
-    """Parse `IP` or `IP/LEN`; None for any other text."""
-    if _IPV4.fullmatch(text):
-        # A shortcut for the most common case: the IPv4 address of a VM, without a prefix length.
+    """Parse `IP`, `IP/LENGTH` or `IP/MASK`; None for any other text."""
+    if numbers.parse_ipv4(text) is not None:
+        # A shortcut for the most common case: the IPv4 address of a VM, which is canonical already.
         return _host(text)
-    address, _, length = text.partition("/")
-    if length in _LENGTHS and _IPV4.fullmatch(address):
-        number = number_of(address)
-        host = 0xFFFFFFFF >> int(length)
-        return Network(
-            address, int(length), _dotted(number & ~host), _dotted(0xFFFFFFFF ^ host), _dotted(number | host)
-        )
-    try:
-        interface = ip_interface(text)
-    except ValueError:
-        return None
-    network = interface.network
-    broadcast = str(network.broadcast_address) if isinstance(interface, IPv4Interface) else ""
-    return Network(str(interface.ip), network.prefixlen, str(network.network_address), str(network.netmask), broadcast)
+    ip = parse_prefix(text)
+    return None if ip is None else _network(ip)
+
+
+def _network(ip: IpAddress) -> Network:
+    mask = ip.mask
+    if ip.version == 4:
+        first = numbers.format_ipv4(ip.number & mask)
+        last = numbers.format_ipv4(ip.number | ~mask)
+        return Network(str(ip), ip.length, first, numbers.format_ipv4(mask), last)
+    return Network(str(ip), ip.length, numbers.format_ipv6(ip.number & mask), numbers.format_ipv6(mask), "")
 
 
 @clearable_cache(65536)
 def number_of(address: str) -> int:
-    """An address of either family as a number."""
-    return int.from_bytes(bytes(map(int, address.split(".")))) if _IPV4.fullmatch(address) else int(ip_address(address))
+    """A canonical address of either family as a number."""
+    number = numbers.parse_ipv6(address) if ":" in address else numbers.parse_ipv4(address)
+    if number is None:
+        raise ValueError(f"{address!r} is not an IP address")
+    return number
 
 
 def _host(address: str) -> Network:
     return Network(address, 32, address, "255.255.255.255", address)
-
-
-def _dotted(number: int) -> str:
-    return ".".join(map(str, number.to_bytes(4)))
 
 
 def parse_networks(texts: tuple[str, ...]) -> tuple[tuple[Network, ...], tuple[Network, ...]]:
@@ -127,12 +116,14 @@ def _by_family(networks: list[Network]) -> tuple[tuple[Network, ...], tuple[Netw
 @clearable_cache(4096)
 def parse_addresses(text: str) -> Addresses | None:
     """Parse `MAC [IP…]` up to the first invalid IP address; None unless the text begins with a MAC address."""
-    if usual := _MAC_AND_IPV4.fullmatch(text):
-        return Addresses(usual[1], (_host(usual[2]),))
+    mac, _, rest = text.partition(" ")
+    if _PLAIN_MAC.fullmatch(mac) and numbers.parse_ipv4(rest) is not None:
+        # The same shortcut as in `parse_network`.
+        return Addresses(mac, (_host(rest),))
     parsed = parse_address_list(text)
     if parsed is None:
         return None
-    return Addresses(numbers.format_mac(parsed.mac), *parse_networks(tuple([f"{ip}/{ip.length}" for ip in parsed.ips])))
+    return Addresses(numbers.format_mac(parsed.mac), *_by_family([_network(ip) for ip in parsed.ips]))
 
 
 def any_of(networks: tuple[Network, ...]) -> str:
@@ -148,9 +139,9 @@ def link_local(mac: str) -> str:
 
 def eui64(prefix: str, mac: str) -> str:
     """The address in `prefix` (64 bits) with the interface identifier of a MAC."""
-    return str(IPv6Address(int(IPv6Address(prefix)) >> 64 << 64 | numbers.interface_id(int(mac.replace(":", ""), 16))))
+    return numbers.format_ipv6(number_of(prefix) >> 64 << 64 | numbers.interface_id(int(mac.replace(":", ""), 16)))
 
 
 def solicited_node(address: str) -> str:
     """The solicited-node multicast address of an IPv6 address."""
-    return str(IPv6Address(ipv6_packet.solicited_node(int(IPv6Address(address)))))
+    return numbers.format_ipv6(ipv6_packet.solicited_node(number_of(address)))

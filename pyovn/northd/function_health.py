@@ -7,11 +7,11 @@ a load balancer's backend, a network function with a health check counts as heal
 
 from __future__ import annotations
 
-from ipaddress import ip_address
 from typing import NamedTuple
 
 from pyovn.northd.backend_health import ONLINE, Probed, status
 from pyovn.northd.global_options import global_option
+from pyovn.packet.address_list import parse_host
 from pyovn.query import Engine, query
 from pyovn.schemas.nb import LogicalSwitchPort, NetworkFunction, NetworkFunctionGroup
 from pyovn.schemas.nb_settings import GlobalOptions
@@ -35,14 +35,7 @@ def probe_addresses(db: Engine) -> ProbeAddresses | None:
     found = ProbeAddresses(
         global_option(db, GlobalOptions.svc_monitor_ip), global_option(db, GlobalOptions.svc_monitor_ip_dst)
     )
-    return found if all(map(_is_address, found)) else None
-
-
-def _is_address(text: str) -> bool:
-    try:
-        return bool(ip_address(text))
-    except ValueError:
-        return False
+    return found if all(map(parse_host, found)) else None
 
 
 def port_name(db: Engine, ref: str) -> str:

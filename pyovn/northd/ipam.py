@@ -9,7 +9,6 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
-from ipaddress import IPv4Address
 from typing import NamedTuple
 
 from pyovn.catalogue.entries import with_address
@@ -20,6 +19,7 @@ from pyovn.northd import topology
 from pyovn.northd.addresses import eui64, number_of, parse_addresses, parse_mac, parse_network
 from pyovn.northd.global_options import global_option
 from pyovn.northd.southbound.global_rows import usable_mac_prefix
+from pyovn.packet.address import format_ipv4
 from pyovn.query import Engine, each, index, query, some
 from pyovn.schemas.nb import LogicalRouterPort, LogicalSwitchPort, NBGlobal
 from pyovn.schemas.nb_settings import GlobalOptions, SwitchConfig
@@ -371,4 +371,4 @@ def _is_offered(pool: Pool, address: str) -> bool:
 
 
 def _candidates(pool: Pool) -> Iterator[str]:
-    return (str(IPv4Address(number)) for numbers in _offered(pool) for number in numbers)
+    return (format_ipv4(number) for numbers in _offered(pool) for number in numbers)

@@ -7,10 +7,9 @@ routers with `mcast_relay`.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import IPv6Address
 from typing import NamedTuple
 
-from pyovn.northd.addresses import parse_network
+from pyovn.northd.addresses import number_of
 from pyovn.northd.allotted import PortKey
 from pyovn.northd.settings import wrapped
 from pyovn.northd.switch.mirrors import targets
@@ -26,6 +25,7 @@ from pyovn.northd.topology import (
     switch_port,
     wires,
 )
+from pyovn.packet.address_list import canonical_ip, parse_host
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions
@@ -163,7 +163,7 @@ def _learned(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
         yield from (((holder, MROUTERS), name) for name in _asked(db, row))
         return
     ports = tuple(_asked(db, row))
-    if not ports or parse_network(row.address) is None:
+    if not ports or parse_host(row.address) is None:
         return
     yield from (((holder, row.address), name) for name in ports)
     for wire in (switch_port(db, found) for found in wires(db, holder)):
@@ -190,7 +190,10 @@ def _relayed(db: Engine, holder: str, address: str) -> Iterator[tuple[tuple[str,
 
 def is_routable(address: str) -> bool:
     """Whether packets to a group may be routed."""
-    return ":" not in address or IPv6Address(address).packed[1] & 15 not in UNROUTABLE_SCOPES
+    if ":" not in address:
+        return True
+    scope = number_of(address) >> 112 & 0xF
+    return scope not in UNROUTABLE_SCOPES
 
 
 def _switch_port_member(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
@@ -237,7 +240,7 @@ def is_looked_up(address: str) -> bool:
     Link-local control groups get none, because they are always flooded (RFC 4541 2.1.2).
     """
     if ":" in address:
-        return str(IPv6Address(address)) not in ALL_NODES_AND_ROUTERS
+        return canonical_ip(address) not in ALL_NODES_AND_ROUTERS
     return not address.startswith("224.0.0.")
 
 

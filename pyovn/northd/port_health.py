@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import ip_address
 
 from pyovn.northd.topology import SwitchPort
+from pyovn.packet.address_list import canonical_ip
 from pyovn.query import Engine
 from pyovn.schemas.nb import LogicalSwitchPortHealthCheck
 
@@ -15,13 +15,6 @@ def checks(db: Engine, port: SwitchPort) -> Iterator[LogicalSwitchPortHealthChec
     for ref in port.health_checks:
         row = db.get(LogicalSwitchPortHealthCheck, ref)
         if row is not None and any(
-            _is(row.address, network.address) for own in port.addresses for network in own.ipv4 + own.ipv6
+            canonical_ip(row.address) == network.address for own in port.addresses for network in own.ipv4 + own.ipv6
         ):
             yield row
-
-
-def _is(text: str, address: str) -> bool:
-    try:
-        return str(ip_address(text)) == address
-    except ValueError:
-        return False

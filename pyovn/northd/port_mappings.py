@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from ipaddress import ip_address
 from typing import NamedTuple
+
+from pyovn.packet.address_list import parse_host
 
 
 class Mapping(NamedTuple):
@@ -35,7 +36,7 @@ def parse_mapping(text: str, *, needs_source: bool = True) -> Mapping:
         source, colon, az = rest.partition(":")
     if colon == ":" and not az:
         raise ValueError(f'Empty AZ name specified for backend "{name}"')
-    try:
-        return Mapping(name, str(ip_address(source)), az)
-    except ValueError:
-        raise ValueError(f'Invalid svc mon src IP "{source}": bad IP address') from None
+    address = parse_host(source)
+    if address is None:
+        raise ValueError(f'Invalid svc mon src IP "{source}": bad IP address')
+    return Mapping(name, str(address), az)

@@ -5,11 +5,10 @@ Each chassis replaces a variable, `^NAME`, by its own value from Chassis_Templat
 
 from __future__ import annotations
 
-from ipaddress import ip_address
+from collections.abc import Callable
 from typing import NamedTuple
 
-from pyovn.core.number import whole_number
-from pyovn.packet.address_list import split_port
+from pyovn.packet.address_list import join_port, parse_socket_address, split_port
 
 PREFIX = "^"
 """The first character of a variable."""
@@ -43,7 +42,9 @@ class Vip(NamedTuple):
     key: str
     """The VIP as written in the key of the `vips` column."""
     text: str
-    """The backends as written in the value of the `vips` column."""
+    """The valid backends in the syntax of actions. Their addresses are spelled as in the `vips` column."""
+    ignored: tuple[str, ...] = ()
+    """The backends that are invalid, or differ from the VIP in family or in having a port."""
 
     @property
     def is_variable(self) -> bool:
@@ -57,43 +58,50 @@ class Vip(NamedTuple):
 
 
 def parse_vip(key: str, value: str) -> Vip | None:
-    """Parse `VIP[:PORT]` and its comma-separated backends; None if any is invalid, or they differ in family or in
-    having a port.
-    """
+    """Parse `VIP[:PORT]` and its comma-separated backends; None if the VIP is invalid, or all its backends are."""
     seen = parse_endpoint(key)
-    backends = [parse_endpoint(text) for text in value.split(",") if text]
-    good = tuple(backend for backend in backends if backend is not None and (not seen or _is_alike(backend, seen)))
-    return Vip(seen, good, key, value) if seen is not None and len(good) == len(backends) else None
+    return None if seen is None else _with_backends(seen, key, value, parse_endpoint)
+
+
+def parse_template(key: str, value: str, *, ipv6: bool) -> Vip | None:
+    """Like `parse_vip`, but the VIP and the backends may be variables."""
+    seen = _parts(key, ipv6)
+    return None if seen is None else _with_backends(seen, key, value, lambda word: _backend(word, ipv6))
 
 
 def parse_endpoint(text: str) -> Endpoint | None:
     """Parse `IP`, `IPv4:PORT` or `[IPv6]:PORT`; None if the text is invalid."""
-    address, port = split_port(text)
-    if port and whole_number(port, 65536) > 65535:
-        return None
-    try:
-        return Endpoint(str(ip_address(address)), int(port or 0))
-    except ValueError:
-        return None
+    parsed = parse_socket_address(text)
+    return None if parsed is None else Endpoint(str(parsed.ip), parsed.port)
+
+
+def _with_backends(seen: Endpoint, key: str, value: str, parse: Callable[[str], Endpoint | None]) -> Vip | None:
+    backends = []
+    texts = []
+    ignored = []
+    for word in filter(None, value.split(",")):
+        backend = parse(word)
+        if backend is not None and word.startswith(PREFIX):
+            backends.append(backend)
+            texts.append(word)
+        elif backend is not None and _is_alike(backend, seen):
+            backends.append(backend)
+            # Actions have no syntax for some valid backends, such as `[10.0.0.2]:80`.
+            address, _ = split_port(word)
+            texts.append(join_port(address, int(backend.port)))
+        else:
+            ignored.append(word)
+    vip = Vip(seen, tuple(backends), key, ",".join(texts), tuple(ignored))
+    return vip if is_usable(vip) else None
+
+
+def is_usable(vip: Vip) -> bool:
+    """Whether a VIP gets flows. One mistyped backend must not take the others out of service."""
+    return bool(vip.backends) or not vip.ignored
 
 
 def _is_alike(backend: Endpoint, seen: Endpoint) -> bool:
     return backend.is_ipv6 is seen.is_ipv6 and bool(backend.port) is bool(seen.port)
-
-
-def parse_template(key: str, value: str, *, ipv6: bool) -> Vip | None:
-    """Parse a template `VIP[:PORT]` and its backends.
-
-    None if the VIP is malformed, or a backend is neither a variable nor an address like the VIP's.
-    """
-    seen = _parts(key, ipv6)
-    backends = [_backend(text, ipv6) for text in value.split(",") if text]
-    good = tuple(
-        backend
-        for backend in backends
-        if backend is not None and (not seen or backend.address.startswith(PREFIX) or _is_alike(backend, seen))
-    )
-    return Vip(seen, good, key, value) if seen is not None and len(good) == len(backends) else None
 
 
 def _parts(text: str, ipv6: bool) -> Endpoint | None:

@@ -42,6 +42,8 @@ def parse_ipv6(text: str) -> int | None:
     if text.count("::") > 1:
         return None
     head, gap, tail = text.partition("::")
+    if gap and "." in head:
+        return None  # A dotted IPv4 address can only be the end.
     before = _groups(head)
     after = _groups(tail)
     if before is None or after is None:

@@ -1,8 +1,14 @@
-"""Parses `MAC [IP[/LENGTH]…]`, the syntax of a logical port's `addresses` and `port_security` and of the southbound
-`mac` and `nat_addresses`.
+"""The parser for the IP addresses in database rows and command lines.
 
-Tokens are separated by spaces or commas. Parsing stops at the first token that is not an IP address, and the caller
-interprets the rest.
+| Function | Syntax | Example of use |
+| --- | --- | --- |
+| `parse_host` | `IP` | A tunnel endpoint, a multicast group |
+| `parse_prefix` | `IP`, `IP/LENGTH`, `IP/MASK` | A route, a router port's network, a NAT rule |
+| `parse_socket_address` | `IP`, `IP:PORT`, `[IP]:PORT` | A load balancer's VIP or backend |
+| `parse_address_list` | `MAC [PREFIX…]` | A logical port's `addresses` and `port_security` |
+
+Python's `ipaddress` must not parse such text. It accepts anything after a `%`, reads the wildcard mask `0.0.0.255` as
+/24, and refuses IPv6 netmasks. `address_objects.py` makes its objects from this module's results.
 """
 
 from __future__ import annotations
@@ -31,6 +37,32 @@ class IpAddress(Value, frozen=True):
     @property
     def mask(self) -> int:
         return (1 << self.bits) - (1 << self.bits - self.length)
+
+    @property
+    def with_length(self) -> str:
+        """`IP/LENGTH`."""
+        return f"{self}/{self.length}"
+
+    @property
+    def network(self) -> IpAddress:
+        """The same prefix with its host bits cleared."""
+        return IpAddress(self.version, self.number & self.mask, self.length)
+
+    def holds(self, other: IpAddress) -> bool:
+        """Whether another address or prefix is within this one's network."""
+        if self.version != other.version or other.length < self.length:
+            return False
+        return self.number & self.mask == other.number & self.mask
+
+
+class SocketAddress(Value, frozen=True):
+    """An IP address and an L4 port, which is 0 if there is none."""
+
+    ip: IpAddress
+    port: int
+
+    def __str__(self) -> str:
+        return join_port(str(self.ip), self.port)
 
 
 class AddressList(Value, frozen=True):
@@ -65,6 +97,42 @@ def parse_ip(word: str) -> IpAddress | None:
     return ip if ip.length <= bits and mask in (None, ip.mask) else None
 
 
+def parse_host(text: str) -> IpAddress | None:
+    """Parse a single address, without a prefix length or leading zeros; None if it is invalid."""
+    return None if "/" in text else parse_ip(text)
+
+
+def parse_prefix(text: str) -> IpAddress | None:
+    """Parse `IP`, `IP/LENGTH` or `IP/MASK`, and keep the host bits; None if it is invalid.
+
+    As in OVN, the text may begin with spaces, and IPv4 octets may have leading zeros. They are decimal even then.
+    """
+    word = text.lstrip(" ")
+    ip = parse_ip(word)
+    if ip is None and ":" not in word:
+        return parse_ip(_without_leading_zeros(word))
+    return ip
+
+
+def parse_socket_address(text: str) -> SocketAddress | None:
+    """Parse `IP`, `IP:PORT` or `[IP]:PORT`; None if it is invalid."""
+    address, port_text = split_port(text)
+    if port_text and not text.endswith(f":{port_text}"):
+        return None  # The colon after `]` is missing.
+    ip = parse_host(address)
+    port = whole_number(port_text or "0", -1)
+    if ip is None or not 0 <= port <= 0xFFFF:
+        return None
+    return SocketAddress(ip, port)
+
+
+def join_port(address: str, port: int) -> str:
+    """Format `IP:PORT` or `[IP]:PORT`, or only `IP` for the port 0."""
+    if not port:
+        return address
+    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+
+
 def split_port(text: str) -> tuple[str, str]:
     """The address and the port of a VIP or backend: `IP`, `IP:PORT` or `[IP]:PORT`. Neither is checked."""
     if text.startswith("["):
@@ -76,7 +144,7 @@ def split_port(text: str) -> tuple[str, str]:
 
 def canonical_ip(word: str) -> str:
     """An IP address in its standard spelling, for comparisons; any other word is returned unchanged."""
-    return word if "/" in word or (ip := parse_ip(word)) is None else str(ip)
+    return str(parse_host(word) or word)
 
 
 def is_loopback(word: str) -> bool:
@@ -105,8 +173,8 @@ def _without_leading_zeros(word: str) -> str:
 def parse_address_list(text: str) -> AddressList | None:
     """Parse `MAC [IP[/LENGTH]…]`; None unless it begins with a MAC address.
 
-    As in OVN, only the last two digits of a longer octet of the MAC address count, and IPv4 octets may have leading
-    zeros.
+    Tokens are separated by spaces or commas. Parsing stops at the first token that is not an IP address, and the caller
+    interprets the rest. As in OVN, only the last two digits of a longer octet of the MAC address count.
     """
     words = split_words(text)
     mac = parse_mac(words[0], long_groups=True) if words else None
@@ -114,7 +182,7 @@ def parse_address_list(text: str) -> AddressList | None:
         return None
     ips: list[IpAddress] = []
     for word in words[1:]:
-        ip = parse_ip(word) or (None if ":" in word else parse_ip(_without_leading_zeros(word)))
+        ip = parse_prefix(word)
         if ip is None:
             break
         ips.append(ip)

@@ -12,12 +12,10 @@ ROUTES = ("connected", "connected-as-host", "static", "nat", "lb")
 
 
 def _ip_version(text: str) -> int | None:
-    from ipaddress import ip_address  # Imported here, so that the ctl programs start faster.
+    from pyovn.packet.address_list import parse_host  # Imported here, so that the ctl programs start faster.
 
-    try:
-        return ip_address(text).version
-    except ValueError:
-        return None
+    ip = parse_host(text)
+    return None if ip is None else ip.version
 
 
 def _ip_fault(text: str) -> str:

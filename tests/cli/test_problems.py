@@ -178,3 +178,14 @@ def test_suggested_fixes_clear_host_problems_and_key_conflicts():
         net.must("node1", remedy.replace("KEY", "10"))
     net.must("node1", "ovn-nbctl --wait=hv sync")
     assert net.must("node1", "ovn-nbctl problems") == ""
+
+
+def test_problems_lists_the_invalid_addresses_that_hosts_have_written() -> None:
+    lab = load("switch:\n  a: {subnet: 10.0.1.0/24, vms: [a1]}")
+    lab.must(
+        "node1",
+        """ovn-sbctl create IGMP_Group 'address="ff0e::1%x\\nls"' """
+        "datapath=$(ovn-sbctl get Port_Binding a1 datapath) chassis=$(ovn-sbctl get Chassis node1 _uuid)",
+    )
+    (line,) = lab.must("node1", "pyovn problems").splitlines()
+    assert line.endswith(r'address "ff0e::1%x\nls" is not an IP address; it is ignored')

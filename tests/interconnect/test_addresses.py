@@ -6,13 +6,13 @@ import pytest
 
 from pyovn.interconnect.addresses import (
     PortAddresses,
-    Prefix,
+    is_link_local,
     is_next_hop,
     parse_port_addresses,
-    parse_prefix,
     parse_prefixes,
     parse_vip,
 )
+from pyovn.packet.address_list import IpAddress, parse_prefix
 
 
 @pytest.mark.parametrize(
@@ -25,10 +25,10 @@ from pyovn.interconnect.addresses import (
 )  # fmt: skip
 def test_prefixes_are_parsed(text: str, shown: str | None) -> None:
     found = parse_prefix(text)
-    assert (None if found is None else str(found)) == shown
+    assert (None if found is None else found.with_length) == shown
 
 
-def prefix(text: str) -> Prefix:
+def prefix(text: str) -> IpAddress:
     found = parse_prefix(text)
     assert found is not None
     return found
@@ -64,7 +64,7 @@ def test_prefix_contains_only_the_prefixes_within_it(outer: str, inner: str, hol
     ],
 )
 def test_link_local_prefixes_are_recognized(text: str, beyond: bool) -> None:
-    assert prefix(text).is_link_local is not beyond
+    assert is_link_local(prefix(text)) is not beyond
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,10 @@ def test_ipv6_link_local_address_is_not_a_usable_next_hop(text: str, usable: boo
 
 
 def test_invalid_entries_of_a_prefix_list_are_skipped() -> None:
-    assert [str(found) for found in parse_prefixes(" 10.0.0.0/8,nope, fd00::/64 ,")] == ["10.0.0.0/8", "fd00::/64"]
+    assert [found.with_length for found in parse_prefixes(" 10.0.0.0/8,nope, fd00::/64 ,")] == [
+        "10.0.0.0/8",
+        "fd00::/64",
+    ]
 
 
 @pytest.mark.parametrize(
@@ -106,4 +109,4 @@ def test_port_addresses_are_parsed(text: str, home: PortAddresses | None) -> Non
 )
 def test_vip_address_is_parsed(text: str, shown: str | None) -> None:
     found = parse_vip(text)
-    assert (None if found is None else str(found)) == shown
+    assert (None if found is None else found.with_length) == shown

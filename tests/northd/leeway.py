@@ -245,6 +245,8 @@ AS_UPSTREAM: dict[str, Callable[..., Any]] = {
     # It sends a port with `mcast_flood` a second copy, as a member of a snooped group or of the group of all VMs.
     "multicast.gets_every_group": lambda db, port: False,
     "switch.snooping.floods_to_routers": lambda db, switch: True,
+    # It ignores a whole VIP if one of its backends is invalid.
+    "vips.is_usable": lambda vip: not vip.ignored,
     # It does not announce IPv6 addresses of NAT rules.
     "southbound.nat_addresses.belongs": lambda db, rule, port: not rule.external.is_ipv6 and belongs(db, rule, port),
 }

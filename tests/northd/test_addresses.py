@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from ipaddress import ip_address
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -52,4 +54,4 @@ def test_link_local_eui64_and_solicited_node_addresses_are_derived() -> None:
 def test_parsed_network_keeps_its_address_and_prefix_length(address: object, prefix: int) -> None:
     network = parse_network(f"{address}/{prefix}")
     assert network is not None
-    assert (network.address, network.prefix) == (str(address), prefix)
+    assert (ip_address(network.address), network.prefix) == (address, prefix)

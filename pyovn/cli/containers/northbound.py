@@ -11,7 +11,7 @@ ADD commands run concurrently on different hosts.
 
 from __future__ import annotations
 
-from ipaddress import IPv4Interface, IPv4Network, IPv6Interface, IPv6Network, ip_interface, ip_network
+from ipaddress import IPv4Interface, IPv4Network, IPv6Interface, IPv6Network
 
 from pyovn.cli import operations as ops
 from pyovn.cli.containers import dns
@@ -35,6 +35,7 @@ from pyovn.core.value import Value, replace
 from pyovn.ovsdb.data.plain import elements, plain
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import split_words
+from pyovn.packet.address_objects import as_interface, as_network
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -166,7 +167,7 @@ def _subnets(config: Mapping[str, str]) -> Iterator[IPv4Network | IPv6Network]:
 def _interface(text: str) -> IPv4Interface | IPv6Interface | None:
     """Parse an address from the database; None if it is invalid."""
     try:
-        return ip_interface(text)
+        return as_interface(text)
     except ValueError:
         return None
 
@@ -275,7 +276,7 @@ def await_lease(
         address = next((text for text in (*requested, *assigned) if is_in(text, subnet)), "")
         if not address:
             raise CniError(TRY_AGAIN_LATER, f"no address of {subnet} is free on logical switch {switch.name}")
-        addresses.append(ip_interface(f"{address}/{subnet.prefixlen}"))
+        addresses.append(as_interface(f"{address}/{subnet.prefixlen}"))
     return row["_uuid"], Lease(wishes.mac or mac, tuple(addresses))
 
 
@@ -337,7 +338,7 @@ def blocked_addresses(database: Database, port: str, mac: str, addresses: Collec
         return []
     # An address with a prefix length allows its whole subnet only if its host part is zero.
     subnets = [
-        each.network if each.ip == each.network.network_address else ip_network(each.ip)
+        each.network if each.ip == each.network.network_address else as_network(str(each.ip))
         for entry in allowed
         for each in entry
     ]

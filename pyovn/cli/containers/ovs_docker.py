@@ -6,7 +6,6 @@ Its commands and external ids match upstream's.
 from __future__ import annotations
 
 from io import StringIO
-from ipaddress import ip_address, ip_interface
 
 from pyovn.cli import vsctl
 from pyovn.cli.client import CommandError
@@ -24,6 +23,7 @@ from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import COMMON, Option, Options, parse_options
 from pyovn.cli.version import version_text
 from pyovn.core.json_values import text_of
+from pyovn.packet.address_objects import as_address, as_interface
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -84,8 +84,8 @@ class Docker:
 
     def add_port(self, bridge: str, interface: str, container: str, options: Options) -> None:
         """Add an interface to a container. If that fails, the interface and its port are removed again."""
-        address = _option(options, "ipaddress", ip_interface)
-        gateway = _option(options, "gateway", ip_address)
+        address = _option(options, "ipaddress", as_interface)
+        gateway = _option(options, "gateway", as_address)
         mtu = _option(options, "mtu", _mtu) or ETHERNET_MTU
         mac = _option(options, "macaddress", device_mac) or ""
         if not is_device_name(interface):

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from ipaddress import ip_interface
-
 from pyovn.cli.client import Target
 from pyovn.cli.containers import bridge, errors, northbound
 from pyovn.cli.containers.database import Database, having, named
@@ -14,6 +12,7 @@ from pyovn.cli.containers.result import default_routes, mtu_for, result_of, rout
 from pyovn.cli.containers.wiring import FAILURES, Wiring, as_cni_error, gateway_of
 from pyovn.core.json_values import text_of
 from pyovn.core.paths import default_ovs_db
+from pyovn.packet.address_objects import as_interface
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -187,7 +186,7 @@ class Plugin:
 
         # The result also lists other plugins' routes, so check only routes whose gateway is in a subnet of this
         # interface.
-        subnets = [ip_interface(address).network for address in addresses if address in present]
+        subnets = [as_interface(address).network for address in addresses if address in present]
         main_table = [entry for entry in result["routes"] if "table" not in entry]
         routes = {Route(str(entry.get("dst")), str(entry.get("gw"))) for entry in main_table}
         for route in routes.difference(container.routes(name)):

@@ -7,7 +7,7 @@ fail. Runtimes retry a failed DEL forever.
 
 from __future__ import annotations
 
-from ipaddress import IPv4Address, IPv6Address, ip_address, ip_interface, ip_network
+from ipaddress import IPv4Address, IPv6Address
 
 from pyovn.cli.containers.errors import (
     DECODING_FAILURE,
@@ -20,6 +20,7 @@ from pyovn.cli.containers.host import MAX_MTU, MIN_MTU, Route, device_mac, diges
 from pyovn.core.json_values import text_of, value_of
 from pyovn.core.paths import default_nb_db
 from pyovn.core.value import Value
+from pyovn.packet.address_objects import as_address, as_interface, as_network
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -283,7 +284,7 @@ def _addresses(texts: list[Any]) -> tuple[IPv4Address | IPv6Address, ...]:
     """
     by_version: dict[int, IPv4Address | IPv6Address] = {}
     for text in dict.fromkeys(map(str, texts)):
-        address = _parsed(ip_interface, text).ip
+        address = _parsed(as_interface, text).ip
         if by_version.setdefault(address.version, address) != address:
             raise CniError(
                 INVALID_CONFIG, f"a container can have only one address of each IP version, not {text_of(texts)}"
@@ -348,8 +349,8 @@ def _route(fields: Mapping[str, Any]) -> Route:
         raise CniError(
             UNSUPPORTED_FIELD, f'"routes": {text_of(fields)} is not supported; a route has "dst", and may have "gw"'
         )
-    destination = _parsed(ip_network, fields["dst"])
-    gateway = _parsed(ip_address, fields["gw"]) if fields.get("gw") else None
+    destination = _parsed(as_network, fields["dst"])
+    gateway = _parsed(as_address, fields["gw"]) if fields.get("gw") else None
     if gateway and gateway.version != destination.version:
         raise CniError(INVALID_CONFIG, f"the route to {destination} has a gateway of another family, {gateway}")
     return Route(str(destination), str(gateway or ""))

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from ipaddress import ip_address
-
 from pyovn.cli.containers.errors import INVALID_CONFIG, CniError
 from pyovn.cli.containers.host import ETHERNET_MTU, EVERYWHERE, MIN_IPV6_MTU, Route
 from pyovn.cli.containers.request import merged_dns
+from pyovn.packet.address_objects import as_address
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -31,7 +30,7 @@ def tunnel_mtu(host: Namespace, chassis: Chassis, switch: Switch) -> int:
     """
     headers = (VXLAN if chassis.encap_types == ("vxlan",) else GENEVE) + (ESP if switch.has_ipsec else 0)
     try:
-        addresses = [address for address in map(ip_address, chassis.encap_ips) if not address.is_loopback]
+        addresses = [address for address in map(as_address, chassis.encap_ips) if not address.is_loopback]
     except ValueError as error:
         raise CniError(INVALID_CONFIG, f"external_ids:ovn-encap-ip of this host: {error}") from None
     mtus = (
@@ -68,7 +67,7 @@ def routes_for(switch: Switch, wanted: Sequence[Route] | None) -> list[Route]:
                 INVALID_CONFIG,
                 f'the route to {route.destination} needs "gw": logical switch {switch.name} has no such router',
             )
-        gateway = ip_address(route.gateway)
+        gateway = as_address(route.gateway)
         if not any(
             gateway in subnet or (gateway.version == subnet.version == 6 and gateway.is_link_local)
             for subnet in switch.subnets

@@ -16,7 +16,6 @@ lock:
 from __future__ import annotations
 
 from contextlib import contextmanager, suppress
-from ipaddress import ip_address
 
 from pyovn.cli.client import TimedOut
 from pyovn.cli.containers import bridge, dns, errors, northbound
@@ -25,6 +24,7 @@ from pyovn.cli.containers.errors import CniError, ConditionUnmet
 from pyovn.cli.containers.host import derived_mac, digest, is_device_name
 from pyovn.cli.containers.request import AddParameters, Attachment
 from pyovn.core.value import replace
+from pyovn.packet.address_objects import as_address
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -140,7 +140,7 @@ class Wiring:
                 return addresses
             gateway = gateway_of(switch.name)
             port = gateway.port(self.chassis.name)
-            earlier = tuple(map(ip_address, self._addresses(port, switch).values()))
+            earlier = tuple(map(as_address, self._addresses(port, switch).values()))
             self.remove_earlier(gateway)
             with self.undoing(gateway):
                 lease = self.attach(

@@ -5,9 +5,10 @@ from __future__ import annotations
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.database import assign
 from pyovn.cli.ctl.program import Family
-from pyovn.cli.nbctl.addresses import is_mac, parse_interface
+from pyovn.cli.nbctl.addresses import is_mac
 from pyovn.cli.nbctl.find import by_name_or_uuid, listed, word_for
 from pyovn.packet.address import parse_mac
+from pyovn.packet.address_list import parse_prefix
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -63,7 +64,7 @@ def trp_add(nb: Rows, router: str, port: str, mac: str, *rest: str, may_exist: b
         check_same(existing, port, mac, networks)
         return
     for network in networks:
-        if parse_interface(network) is None:
+        if parse_prefix(network) is None:
             raise CommandError(f"{port}: invalid network address: {network}")
     new_port = nb.new("Transit_Router_Port", name=port, mac=mac, tr_uuid=row.uuid, networks=sorted(set(networks)))
     for setting in settings:
@@ -75,7 +76,7 @@ def check_same(existing: Row, port: str, mac: str, networks: tuple[str, ...]) ->
     """Raise if the existing port differs from the arguments of `trp-add --may-exist`."""
     if parse_mac(existing["mac"]) != parse_mac(mac):
         raise CommandError(f"{port}: port already exists with mac {existing['mac']}")
-    wanted, held = ({parse_interface(network) for network in side} for side in (networks, existing["networks"]))
+    wanted, held = ({parse_prefix(network) for network in side} for side in (networks, existing["networks"]))
     if None in wanted:
         raise CommandError(f"{port}: Invalid networks configured")
     if None in held:

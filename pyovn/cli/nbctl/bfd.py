@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.cli.client import CommandError
-from pyovn.cli.nbctl.addresses import parse_address, parse_interface
+from pyovn.cli.nbctl.addresses import is_on_any
 from pyovn.ovsdb.data.types import is_uuid
 
 TYPE_CHECKING = False
@@ -13,10 +13,8 @@ if TYPE_CHECKING:
 
 def output_port(nb: Rows, router: Row, nexthop: str) -> str:
     """The router port on the next hop's network."""
-    address = parse_address(nexthop)
     for port in nb.rows("Logical_Router_Port", router["ports"], "name", "networks"):
-        interfaces = (parse_interface(network) for network in port["networks"])
-        if any(interface is not None and address in interface.network for interface in interfaces):
+        if is_on_any(nexthop, port["networks"]):
             return str(port["name"])
     raise CommandError(f"out lrp not found for {nexthop} nexthop")
 

@@ -25,9 +25,9 @@ def options_of(nb: Rows, uuid: str) -> Row:
 @family.with_usage("CIDR [EXTERNAL_IDS]")
 def dhcp_options_create(nb: Rows, cidr: str, *external_ids: str) -> None:
     """Create DHCP options for the network CIDR."""
-    from pyovn.cli.nbctl.addresses import parse_interface
+    from pyovn.packet.address_list import parse_prefix
 
-    network = parse_interface(cidr)
+    network = parse_prefix(cidr)
     if network is None:
         raise CommandError(f"Invalid cidr format '{cidr}'")
     nb.new("DHCP_Options", cidr=cidr, external_ids=pairs(external_ids))

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
-from pyovn.cli.nbctl.addresses import is_mac, parse_address
+from pyovn.cli.nbctl.addresses import is_mac
 from pyovn.cli.nbctl.find import by_name_or_uuid, owner, switch_of
+from pyovn.packet.address import parse_ipv4
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -22,7 +23,7 @@ def fwd_group_add(nb: Rows, group: str, switch: str, vip: str, vmac: str, *ports
     if nb.find("Forwarding_Group", "name", group):
         raise CommandError(f"{group}: a forwarding group by this name already exists")
     row = switch_of(nb, switch)
-    if parse_address(vip) is None or ":" in vip:
+    if parse_ipv4(vip) is None:
         raise CommandError(f"invalid ip address {vip}")
     if not is_mac(vmac):
         raise CommandError(f"invalid mac address {vmac}")

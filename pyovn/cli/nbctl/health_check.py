@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
-from pyovn.cli.nbctl.addresses import parse_address
 from pyovn.cli.nbctl.find import is_integer, port_of
 from pyovn.cli.nbctl.port import static_addresses
 from pyovn.ovsdb.data.types import is_uuid
+from pyovn.packet.address_list import parse_host
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,7 +21,7 @@ PROTOCOLS = ("icmp", "tcp", "udp")
 
 def address_of(text: str) -> str:
     """Parse the source address of a health check into its canonical form."""
-    found = parse_address(text)
+    found = parse_host(text)
     if found is None:
         raise CommandError(f"{text}: Not a valid IPv4 or IPv6 address.")
     return str(found)
@@ -29,7 +29,7 @@ def address_of(text: str) -> str:
 
 def target_of(text: str) -> str:
     """Parse the monitored address into its canonical form. Only the error's wording differs from `address_of`."""
-    found = parse_address(text)
+    found = parse_host(text)
     if found is None:
         raise CommandError(f"Not a valid IPv4 or IPv6 address {text}.")
     return str(found)
@@ -69,9 +69,7 @@ def destination_port(protocol: str, words: list[str]) -> int | None:
 def check_address(nb: Rows, row: Row, port: str, wanted: tuple[str, str, int | None, str]) -> None:
     """Raise if the logical port does not have the monitored address, or already has this health check."""
     address = wanted[-1]
-    if parse_address(address) not in {
-        parse_address(ip) for element in row["addresses"] for ip in static_addresses(element)
-    }:
+    if parse_host(address) not in {parse_host(ip) for element in row["addresses"] for ip in static_addresses(element)}:
         raise CommandError(f"Address {address} not configured on port {port}.")
     for check in nb.rows(TABLE, row["health_checks"], "protocol", "src_ip", "port", "address"):
         if (check["protocol"], check["src_ip"], check["port"] or None, check["address"]) == wanted:

@@ -6,9 +6,9 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
-from pyovn.cli.nbctl.addresses import is_version_4, normal_address
 from pyovn.cli.nbctl.find import by_name_or_uuid, router_of, switch_of
 from pyovn.ovsdb.data.types import is_uuid
+from pyovn.packet.address_list import SocketAddress, parse_socket_address
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -22,30 +22,8 @@ PROTOCOLS = ("tcp", "udp", "sctp")
 COLUMNS = ("name", "protocol", "vips")
 
 
-def endpoint(text: str) -> tuple[str, int] | None:
-    """Parse ADDRESS[:PORT] into the address and the port (0 if absent); None if the text is invalid."""
-    if normal_address(text) is not None:
-        return text, 0
-    host, colon, port = text.rpartition(":")
-    if host.startswith("[") and host.endswith("]"):
-        host = host[1:-1]
-    elif ":" in host:
-        return None
-    if not colon or normal_address(host) is None or not (port.isdigit() or not port) or int(port or 0) > 65535:
-        return None
-    return host, int(port or 0)
-
-
-def endpoint_text(found: tuple[str, int]) -> str:
-    """An address and port in the database's form."""
-    address = normal_address(found[0]) or found[0]
-    if not found[1]:
-        return address
-    return f"{address}:{found[1]}" if is_version_4(address) else f"[{address}]:{found[1]}"
-
-
-def vip_of(text: str) -> tuple[str, int]:
-    found = endpoint(text)
+def vip_of(text: str) -> SocketAddress:
+    found = parse_socket_address(text)
     if found is None:
         raise CommandError(
             f"{text}: should be an IP address (or an IP address and a port number with : as a separator)."
@@ -57,21 +35,21 @@ def fault(word: str, vip: str, has_port: bool, is_four: bool) -> list[str]:
     """Check that a backend matches its VIP in IP version and in having a port. Returns a list with at most one error
     message.
     """
-    found = endpoint(word)
-    if found is not None and is_version_4(found[0]) != is_four:
+    found = parse_socket_address(word)
+    if found is not None and (found.ip.version == 4) != is_four:
         return [f"{word}: IP address family is different from VIP {vip}"]
-    if found is not None and bool(found[1]) == has_port:
+    if found is not None and bool(found.port) == has_port:
         return []
     return [f"{word}: should be an IP address" + (" and a port number with : as a separator" if has_port else "")]
 
 
-def backends_of(text: str, vip: tuple[str, int]) -> str:
-    """Validate a comma-separated list of backends, and drop empty entries. All errors are reported together."""
+def backends_of(text: str, vip: SocketAddress) -> str:
+    """A comma-separated list of backends in canonical form, without empty entries. All errors are reported together."""
     words = [word for word in text.split(",") if word]
-    wrong = [text for word in words for text in fault(word, vip[0], bool(vip[1]), is_version_4(vip[0]))]
+    wrong = [text for word in words for text in fault(word, str(vip.ip), bool(vip.port), vip.ip.version == 4)]
     if wrong:
         raise CommandError(", ".join(wrong) + ".")
-    return ",".join(words)
+    return ",".join(str(parse_socket_address(word)) for word in words)
 
 
 def find_balancer(nb: Rows, name: str) -> Row | None:
@@ -109,8 +87,8 @@ def lb_add(
         raise CommandError(f'{protocol}: protocol must be one of "tcp", "udp",  or "sctp".')
     version = protocol_and_family[1] if len(protocol_and_family) > 1 else "ipv4"
     backends = template_backends(vip, ips, version) if template else plain_backends(vip, ips, protocol)
-    has_port = template or bool(vip_of(vip)[1])
-    vip = vip if template else endpoint_text(vip_of(vip))
+    has_port = template or bool(vip_of(vip).port)
+    vip = vip if template else str(vip_of(vip))
     known = find_balancer(nb, lb) if not add_duplicate else None
     if known is not None:
         if vip in known["vips"] and not may_exist:
@@ -133,7 +111,7 @@ def plain_backends(vip: str, ips: str, protocol: str | None) -> str:
     """Validate and return the backends of a load balancer that is not a template."""
     address = vip_of(vip)
     backends = backends_of(ips, address)
-    if protocol is not None and not address[1]:
+    if protocol is not None and not address.port:
         raise CommandError("Protocol is unnecessary when no port of vip is given.")
     return backends
 
@@ -185,8 +163,8 @@ def listing(rows: list[Row]) -> str:
     for row in sorted(rows, key=lambda row: str(row["name"])):
         for at, (vip, ips) in enumerate(sorted(row["vips"].items())):
             front = f"{row.uuid}    {row['name'][:16]:<20}" if at == 0 else " " * 60
-            found = endpoint(vip)
-            proto = "" if found is not None and not found[1] else (row["protocol"] or "tcp")
+            found = parse_socket_address(vip)
+            proto = "" if found is not None and not found.port else (row["protocol"] or "tcp")
             lines.append(f"{front}{proto[:7]:<11}{vip:<{width}}{ips}\n")
     return "".join(lines)
 

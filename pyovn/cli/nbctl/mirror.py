@@ -5,9 +5,9 @@ from __future__ import annotations
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
 from pyovn.cli.nbctl.acl import priority_of
-from pyovn.cli.nbctl.addresses import parse_address
 from pyovn.cli.nbctl.find import is_integer
 from pyovn.cli.nbctl.port_links import mirror_of
+from pyovn.packet.address_list import parse_host
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -46,7 +46,7 @@ def mirror_add(nb: Rows, name: str, kind: str, *rest: str, may_exist: bool = Fal
 
 def check_sink(nb: Rows, kind: str, sink: str) -> None:
     """Raise if a tunnel's sink is not an address; warn if a sink port does not exist."""
-    if kind in ("gre", "erspan") and parse_address(sink) is None:
+    if kind in ("gre", "erspan") and parse_host(sink) is None:
         raise CommandError(f"Invalid sink ip: {sink}")
     if kind == "lport" and not nb.find("Logical_Switch_Port", "name", sink):
         nb.warnings.append(("nbctl", f"Attaching target to non existing port with name {sink}."))

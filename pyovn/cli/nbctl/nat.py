@@ -4,14 +4,7 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
-from pyovn.cli.nbctl.addresses import (
-    is_mac,
-    is_version_4,
-    normal_address,
-    normal_prefix,
-    parse_address,
-    parse_interface,
-)
+from pyovn.cli.nbctl.addresses import is_mac, is_on_any, is_version_4, normal_address, normal_prefix
 from pyovn.cli.nbctl.find import by_name_or_uuid, is_integer, port_of, router_of, router_port_of
 
 TYPE_CHECKING = False
@@ -176,11 +169,8 @@ def gateway_of(nb: Rows, router: Row, name: str, given: str | None, external: st
     gateways = [port for port in ports if port["gateway_chassis"] or port["ha_chassis_group"]]
     if len(gateways) < 2:
         return None
-    address = parse_address(external)
-    for port in gateways:
-        interfaces = (parse_interface(network) for network in port["networks"])
-        if any(interface is not None and address in interface.network for interface in interfaces):
-            return None
+    if any(is_on_any(external, port["networks"]) for port in gateways):
+        return None
     raise CommandError(
         f"logical router: {name} has multiple distributed gateway ports and gateway_port can not be determined "
         "from external IP of NAT rule."

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
-from pyovn.cli.nbctl.addresses import is_version_4, normal_address, normal_prefix, parse_interface
+from pyovn.cli.nbctl.addresses import is_version_4, normal_address, normal_prefix
 from pyovn.cli.nbctl.bfd import drop_unused, session_of
 from pyovn.cli.nbctl.find import by_name_or_uuid, router_of
+from pyovn.packet.address_list import parse_prefix
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -171,7 +172,7 @@ def lr_route_del(
         tests.append(lambda route: normal_prefix(route["ip_prefix"]) == canonical_prefix)
     hop = nexthop_of(nb, nexthop, port)[0] if nexthop else None
     if hop is not None:
-        tests.append(lambda route: (normal_address(route["nexthop"]) or route["nexthop"]) == hop)
+        tests.append(lambda route: (normal_prefix(route["nexthop"]) or route["nexthop"]) == hop)
     if port:
         tests.append(lambda route: route["output_port"] == port)
     tests.append(lambda route: route["route_table"] == (route_table or ""))
@@ -202,10 +203,9 @@ def lr_route_list(nb: Rows, router: str, *, route_table: str | None = None) -> s
 
 def order(route: Row) -> tuple[Any, ...]:
     """Sort key for lr-route-list: route table, longest prefix, dst-ip before src-ip, prefix, next hop."""
-    interface = parse_interface(route["ip_prefix"])
-    network = interface.network if interface is not None else None
-    length = network.prefixlen if network is not None else 0
-    start = int(network.network_address) if network is not None else 0
+    prefix = parse_prefix(route["ip_prefix"])
+    length = prefix.length if prefix else 0
+    start = prefix.network.number if prefix else 0
     return (
         route["route_table"],
         -length,
@@ -233,7 +233,7 @@ def tables_text(routes: list[Row]) -> str:
 
 
 def route_line(route: Row, is_ecmp: bool) -> str:
-    hop = normal_address(route["nexthop"]) or route["nexthop"]
+    hop = normal_prefix(route["nexthop"]) or route["nexthop"]
     words = [route["policy"] or "dst-ip"]
     if route["output_port"]:
         words.append(route["output_port"])

@@ -5,10 +5,11 @@ from __future__ import annotations
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.database import assign
 from pyovn.cli.ctl.program import Family
-from pyovn.cli.nbctl.addresses import is_mac, parse_interface
+from pyovn.cli.nbctl.addresses import is_mac
 from pyovn.cli.nbctl.find import by_name_or_uuid, is_integer, owner, pairs, router_of, router_port_of
 from pyovn.cli.nbctl.port import enabled_of
 from pyovn.packet.address import parse_mac
+from pyovn.packet.address_list import parse_prefix
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,10 +22,10 @@ def networks_of(port: str, networks: list[str]) -> list[str]:
     """The networks of a router port in canonical form, for comparison. Raises if one is invalid."""
     canonical = []
     for network in networks:
-        interface = parse_interface(network)
+        interface = parse_prefix(network)
         if interface is None:
             raise CommandError(f"{port}: invalid network address: {network}")
-        canonical.append(str(interface))
+        canonical.append(interface.with_length)
     return sorted(canonical)
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from enum import StrEnum
-from ipaddress import ip_address
 from typing import NamedTuple
 
 from pyovn.controller.addresses import ip_number
@@ -18,7 +17,7 @@ from pyovn.controller.binding.ports import VIF, is_main
 from pyovn.controller.evpn.switches import SWITCHES, config_of, switch_of
 from pyovn.logical.hosts import listed
 from pyovn.packet.address import format_mac, parse_mac
-from pyovn.packet.address_list import parse_address_lists
+from pyovn.packet.address_list import canonical_ip, parse_address_lists
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchConfig
@@ -151,7 +150,7 @@ def _ips(db: Engine, ref: str) -> Iterator[tuple[tuple[int, Family], Address]]:
     if row and datapath and mac is not None and ip and advertised_port(db, row.logical_port):
         vni = SwitchConfig.dynamic_routing_vni(datapath.external_ids)
         if switch_of(db, vni) == row.datapath:
-            yield (vni, Family.IPV4 if ip[0] == 4 else Family.IPV6), Address(format_mac(mac), str(ip_address(row.ip)))
+            yield (vni, Family.IPV4 if ip[0] == 4 else Family.IPV6), Address(format_mac(mac), canonical_ip(row.ip))
 
 
 ADVERTISED = index((SWITCHES, _macs), (SWITCHES, _learned_macs), (sb.AdvertisedMACBinding, _ips))

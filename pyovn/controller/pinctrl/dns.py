@@ -5,11 +5,11 @@ server.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import ip_address
 from typing import NamedTuple
 
 from pyovn.controller.pinctrl.frame import UDP, Ip, parse_ip, with_udp_payload
 from pyovn.core.coverage import counter
+from pyovn.packet.address_list import parse_host
 from pyovn.query import Engine, index
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import DNSOptions
@@ -127,13 +127,12 @@ def _data(value: str, wanted: int) -> Iterator[tuple[int, bytes]]:
             yield POINTER, b"".join(bytes((len(label),)) + label for label in labels) + b"\0"
         return
     for word in value.replace(",", " ").split():
-        try:
-            address = ip_address(word)
-        except ValueError:
+        address = parse_host(word)
+        if address is None:
             continue
         kind = A if address.version == 4 else AAAA
         if wanted in (kind, ANY):
-            yield kind, address.packed
+            yield kind, address.number.to_bytes(address.bits // 8)
 
 
 def _record(question: Question, kind: int, data: bytes) -> bytes:

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from ipaddress import AddressValueError, IPv6Address
 from typing import NamedTuple
 from zlib import crc32
 
@@ -25,7 +24,7 @@ from pyovn.controller.pinctrl.request import Request, enter
 from pyovn.controller.pinctrl.timers import Timers
 from pyovn.openflow.message import PacketOut
 from pyovn.ovsdb.operation import Operation
-from pyovn.packet.address import link_local
+from pyovn.packet.address import link_local, parse_ipv6
 from pyovn.packet.checksum import pseudo_header
 from pyovn.query import Engine, each, index, some
 from pyovn.schemas import sb
@@ -136,12 +135,10 @@ def client_of(db: Engine, wish: PrefixRequest) -> PrefixClient:
     row = db.get(sb.PortBinding, wish.port)
     stored = re.match(r"(\d{1,9}):([0-9a-fA-F:.]+)/(\d{1,3})(?!\d)", row.options.get(GIVEN, "")) if row else None
     client = PrefixClient(wish.mac, crc32(wish.name.encode()) & 0xFFFF)
-    if stored and int(stored[3]) <= 128:
-        try:
-            client.prefix = Prefix(int(IPv6Address(stored[2])), int(stored[3]))
-            client.number = int(stored[1])
-        except AddressValueError:
-            pass
+    address = parse_ipv6(stored[2]) if stored else None
+    if stored and address is not None and int(stored[3]) <= 128:
+        client.prefix = Prefix(address, int(stored[3]))
+        client.number = int(stored[1])
     return client
 
 

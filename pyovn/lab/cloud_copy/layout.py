@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from ipaddress import ip_address, ip_interface
 
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.switches import parse_entry, rows_of
 from pyovn.ovsdb.engine.database import Database
+from pyovn.packet.address_objects import as_address, as_interface
 from pyovn.schemas import nb, sb
 
 MACHINE_TYPES = ("", "virtual", "external")
@@ -20,7 +20,7 @@ def endpoint_of(text: str) -> tuple[Address, int] | None:
     """Parse a VIP or backend: an address with an optional port, which is 0 if it is absent."""
     for host, port in ((text, "0"), text.rpartition(":")[::2]):
         with suppress(ValueError):
-            return ip_address(host.strip().strip("[]")), int(port)
+            return as_address(host.strip().strip("[]")), int(port)
     return None
 
 
@@ -99,8 +99,8 @@ class Layout:
         sources = []
         for rule in own_rules:
             with suppress(ValueError):
-                if rule.type != "dnat" and address in ip_interface(rule.logical_ip).network:
-                    sources.append(ip_address(rule.external_ip))
+                if rule.type != "dnat" and address in as_interface(rule.logical_ip).network:
+                    sources.append(as_interface(rule.external_ip).ip)
         return sources or [address]
 
     def gateways_of(self, datapaths: Iterable[str]) -> list[str]:

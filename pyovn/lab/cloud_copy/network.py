@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from contextlib import contextmanager, suppress
 from functools import partial
-from ipaddress import IPv4Address, ip_address, ip_interface
+from ipaddress import IPv4Address
 
 from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.diagnostics.model.endpoints.directory import directory_of
@@ -41,6 +41,7 @@ from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.engine.database import Committed
 from pyovn.ovsdb.operation import Update, by_uuid
+from pyovn.packet.address_objects import as_address, as_interface
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas.sb_settings import ChassisConfig
 
@@ -308,7 +309,7 @@ class CloudCopy(Network):
         addresses = []
         for word in _MAYBE_ADDRESS.findall(text):
             with suppress(ValueError):
-                addresses.append(ip_address(word))
+                addresses.append(as_address(word))
         layout = self._layout()
         vm = self.vms.get(sender)
         tenant = layout.tenant_of(self._datapaths_of(layout, vm.port, vm.switch)) if vm else set()
@@ -397,7 +398,7 @@ class CloudCopy(Network):
 
     def _vm_before_boot(self, name: str, port: str, host: str) -> Vm:
         settings = self.first_settings.get(port) or self._settings_of(self.find_port(port))
-        addresses = tuple(ip_interface(interface).ip for interface in settings.interfaces)
+        addresses = tuple(as_interface(interface).ip for interface in settings.interfaces)
         mac = settings.mac or mac_for(addresses, len(self.vms))
         vm = Vm(self, name, host, self.switch_with(port), mac, addresses, port, device_name(name))
         vm.uses_dhcp = settings.dhcp is not None
@@ -498,7 +499,7 @@ class CloudCopy(Network):
         further = [address for each in virtual for entry in each.mac for address in parse_entry(entry)[1]]
         stated = next((guest for guest in self.outside.guest if guest.port == vm.port), None)
         if stated:
-            further += map(ip_address, stated.addresses)
+            further += map(as_address, stated.addresses)
         self._check_machine_name(vm.name)
         self.check_host(vm.host)
         self._boot(vm, vm.interfaces, "")
@@ -592,7 +593,7 @@ class CloudCopy(Network):
 
     def _default_gateways(self, vm: Vm) -> list[Address]:
         if vm.port in self.first_settings and (settings := self._outdated_settings(vm)):
-            return [ip_address(gateway) for gateway in settings.gateways]
+            return [as_address(gateway) for gateway in settings.gateways]
         return super()._default_gateways(vm)
 
     def _start(self, *, hosts: Iterable[str] = (), datapaths: Iterable[str] = (), but_port: str = "") -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from ipaddress import ip_address, ip_interface
 
 from pyovn.diagnostics.model.endpoints.lookup import INTERNET
 from pyovn.diagnostics.model.network.outside_model import Interface, Outside, Router
@@ -12,6 +11,7 @@ from pyovn.lab.lan import Lan
 from pyovn.lab.names import OUTSIDE, is_name
 from pyovn.lab.network import Network
 from pyovn.lab.switches import USUAL_LENGTH, rows_of
+from pyovn.packet.address_objects import as_address, as_interface
 from pyovn.schemas import sb
 
 INTERNET_NAME = INTERNET.key
@@ -35,12 +35,12 @@ class PhysicalNetworks:
     def gateway_for(self, address: Address) -> Address | None:
         """The address of the physical router in the subnet of an address."""
         interface = self._interface_towards(address)
-        return None if interface is None else ip_interface(interface.address).ip
+        return None if interface is None else as_interface(interface.address).ip
 
     def _interface_towards(self, address: Address) -> Interface | None:
         for router in self._outside.router:
             for interface in router.interfaces:
-                if address in ip_interface(interface.address).network:
+                if address in as_interface(interface.address).network:
                     return interface
         return None
 
@@ -52,8 +52,8 @@ class PhysicalNetworks:
             self._add_router(router, number)
         for machine in self._outside.machine:
             if machine.network:
-                address = ip_interface(machine.address).ip
-                gateway = ip_address(machine.gateway) if machine.gateway else self.gateway_for(address)
+                address = as_interface(machine.address).ip
+                gateway = as_address(machine.gateway) if machine.gateway else self.gateway_for(address)
                 gateways = [gateway] if gateway else []
                 self.add_machine(
                     f"machine-{address}", (machine.network, machine.vlan), [self._with_length(address)], gateways
@@ -62,7 +62,7 @@ class PhysicalNetworks:
     def _with_length(self, address: Address) -> str:
         interface = self._interface_towards(address)
         if interface is not None:
-            return f"{address}/{ip_interface(interface.address).network.prefixlen}"
+            return f"{address}/{as_interface(interface.address).network.prefixlen}"
         subnets = (
             subnet for switch in self._network.switches.values() for subnet in switch.subnets if address in subnet
         )
@@ -70,7 +70,7 @@ class PhysicalNetworks:
 
     def _add_internet(self) -> None:
         self._network.machine(INTERNET_NAME)
-        addresses = [f"{address}/{USUAL_LENGTH[ip_address(address).version]}" for address in INTERNET.addresses]
+        addresses = [f"{address}/{USUAL_LENGTH[as_address(address).version]}" for address in INTERNET.addresses]
         self._add_device(INTERNET_NAME, (INTERNET_NAME, 0), addresses)
 
     def add_to_internet(self, address: Address) -> None:
@@ -87,13 +87,13 @@ class PhysicalNetworks:
         if self._interface_towards(address) is not None:
             return None
         for number, router in enumerate(self._outside.router, 1):
-            subnets = [ip_interface(interface.address).network for interface in router.interfaces]
+            subnets = [as_interface(interface.address).network for interface in router.interfaces]
             via = next(
                 (hop for hop in next_hops if hop.version == address.version and any(hop in each for each in subnets)),
                 None,
             )
             is_routed = any(
-                route.prefix != "default" and address in ip_interface(route.prefix).network for route in router.routes
+                route.prefix != "default" and address in as_interface(route.prefix).network for route in router.routes
             )
             if via is None or router.complete or is_routed or self._assumed_routes.get(address) == via:
                 continue
@@ -130,8 +130,8 @@ class PhysicalNetworks:
             self._run(name, f"ip route replace default via {address}")
         for route in router.routes:
             self._run(name, f"ip route replace {route.prefix} via {route.via}")
-        behind = [ip_interface(interface.address).network for interface in router.interfaces]
-        behind += (ip_interface(route.prefix).network for route in router.routes if route.prefix != "default")
+        behind = [as_interface(interface.address).network for interface in router.interfaces]
+        behind += (as_interface(route.prefix).network for route in router.routes if route.prefix != "default")
         for subnet in behind:
             if subnet.prefixlen:
                 self._run(INTERNET_NAME, f"ip route replace {subnet} via {own[subnet.version]}")
@@ -159,7 +159,7 @@ class PhysicalNetworks:
 
     def _learned_mac(self, addresses: Sequence[str]) -> str:
         """The MAC address that the cloud's routers have learned for a machine, and to which they will go on sending."""
-        ips = {str(ip_interface(address).ip) for address in addresses}
+        ips = {str(as_interface(address).ip) for address in addresses}
         bindings = [row for row in rows_of(self._network.southbound(), sb.MACBinding).values() if row.ip in ips]
         return max(bindings, key=lambda row: row.timestamp).mac if bindings else ""
 
@@ -173,4 +173,4 @@ class PhysicalNetworks:
 
 def _on_internet(number: int) -> dict[int, Address]:
     """The addresses that a physical router has towards the internet, by IP version."""
-    return {address.version: address + number for address in map(ip_address, INTERNET.addresses)}
+    return {address.version: address + number for address in map(as_address, INTERNET.addresses)}

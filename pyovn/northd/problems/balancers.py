@@ -6,7 +6,6 @@ A CMS writes these rows in several transactions, so ovn-northd does not log the 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from ipaddress import ip_interface
 from typing import Any
 
 from pyovn.catalogue.fault import Fault, Row, row_fault
@@ -19,6 +18,7 @@ from pyovn.northd.load_balancers import Balancer, balancer, groups_of, holders, 
 from pyovn.northd.problems.hosts import by_chassis_name
 from pyovn.northd.problems.switch_ports import BY_ADDRESS
 from pyovn.northd.vips import Vip, parse_endpoint
+from pyovn.packet.address_objects import as_interface
 from pyovn.query import Engine, query, some
 from pyovn.schemas.nb import LoadBalancer, LoadBalancerHealthCheck, LogicalRouter, LogicalSwitch, LogicalSwitchPort
 
@@ -94,7 +94,7 @@ def _backend(db: Engine, found: Balancer, address: str, port: topology.SwitchPor
     if port is None:
         return backend
     routers = [
-        ip_interface(f"{own.address}/{own.prefix}")
+        as_interface(f"{own.address}/{own.prefix}")
         for peer in _routers(db, port.switch)
         for own in (*peer.ipv4, *peer.given_ipv6)
     ]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from pyovn.catalogue.entries import with_member
 from pyovn.catalogue.fault import Fault, row_fault
 from pyovn.catalogue.fix import Blank, address_atom, atom, nbctl
 from pyovn.northd import topology
@@ -19,6 +20,7 @@ from pyovn.northd.switch.acl import REDIRECTING, REFUSING
 from pyovn.northd.switch.acl_policy import policy_of, redirections
 from pyovn.northd.switch.network_functions import pair_on
 from pyovn.northd.switch.qos import MAX_DSCP
+from pyovn.northd.vips import Vip
 from pyovn.query import Engine
 from pyovn.schemas.nb import (
     ACL,
@@ -92,7 +94,7 @@ def load_balancer(db: Engine, ref: str) -> Iterator[Fault]:
     if row is None:
         return
     found = balancer(db, ref)
-    understood = {vip.key for vip in found.vips} if found else set()
+    understood = {vip.key: vip for vip in found.vips} if found else {}
     for key, value in row.vips.items():
         if key not in understood:
             fact = (
@@ -104,6 +106,18 @@ def load_balancer(db: Engine, ref: str) -> Iterator[Fault]:
             removal = "remove", "Load_Balancer", ref, "vips", atom(key)
             remedy = nbctl(*removal, "--", "set", "Load_Balancer", ref, entry)
             yield row_fault("Load_Balancer", row.name, f"{fact}; it is ignored", remedy)
+        else:
+            yield from _ignored_backends(row, understood[key])
+
+
+def _ignored_backends(row: LoadBalancer, vip: Vip) -> Iterator[Fault]:
+    family = "IPv6" if vip.seen.is_ipv6 else "IPv4"
+    form = f"an {family} address {'with' if vip.seen.port else 'without'} a port"
+    for backend in vip.ignored:
+        fact = f'the backend "{backend}" of {vip.key} is not {form}; it is ignored'
+        backends = with_member(row.vips[vip.key].split(","), Blank("BACKEND"), instead_of=backend)
+        remedy = nbctl("set", "Load_Balancer", row.uuid, f"vips:{atom(vip.key)}=" + address_atom(backends))
+        yield row_fault("Load_Balancer", row.name, fact, remedy)
 
 
 def port_mappings(db: Engine, ref: str) -> Iterator[Fault]:

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import ip_address
 from typing import NamedTuple
 
 from pyovn.northd import bfd
-from pyovn.northd.addresses import parse_network, solicited_node
+from pyovn.northd.addresses import number_of, parse_network, solicited_node
 from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import NEXT, Flow
 from pyovn.northd.pipeline import Stage
@@ -72,7 +71,7 @@ def _next_hop(db: Engine, ref: str) -> Iterator[NextHop]:
     routers = db.referrers(LogicalRouter, "static_routes", ref)
     address = parse_network(row.nexthop) if row else None
     if row is not None and address is not None and address.is_ipv6 and address.is_host and routers:
-        yield NextHop(routers[0], row.nexthop)
+        yield NextHop(routers[0], row.nexthop.partition("/")[0].strip())
 
 
 def _by_next_hop(db: Engine, ref: str) -> Iterator[tuple[NextHop, str]]:
@@ -92,8 +91,8 @@ def solicitation(db: Engine, hop: NextHop) -> Iterator[Flow]:
     Upstream's `ovn-controller` 26.03.2 needs this flow, because it derives that address from the packet's destination
     instead.
     """
-    group = solicited_node(hop.address.partition("/")[0])
-    mac = "33:33:" + ":".join(f"{octet:02x}" for octet in ip_address(group).packed[-4:])
+    group = solicited_node(hop.address)
+    mac = "33:33:" + number_of(group).to_bytes(16)[-4:].hex(":")
     match = f"eth.dst == 00:00:00:00:00:00 && {IS_IPV4_NEXT_HOP} == 0 && {NEXT_HOP_IPV6} == {hop.address}"
     actions = f"nd_ns {{ eth.dst = {mac}; ip6.dst = {group}; nd.target = {hop.address}; output; }}; {NEXT}"
     meter = controller_meter(db, hop.router, "nd-ns-resolve")

@@ -11,6 +11,7 @@ from pyovn.northd.addresses import Network, parse_network
 from pyovn.northd.flow import NEXT, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.topology import SwitchPort, switch_port
+from pyovn.packet.address_list import parse_host
 from pyovn.query import Engine
 from pyovn.schemas.nb import LogicalSwitchPort
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -30,7 +31,7 @@ def bindings(db: Engine, port: SwitchPort) -> Iterator[Flow]:
 def virtual_ip(port: SwitchPort) -> Network | None:
     """The `virtual-ip` of a virtual port; None if it is invalid, or the port has another type."""
     text = SwitchPortOptions.virtual_ip(port.options) if port.type == "virtual" else ""
-    return parse_network(text) if "/" not in text else None
+    return parse_network(text) if parse_host(text) else None
 
 
 def parents(db: Engine, port: SwitchPort) -> Iterator[SwitchPort]:

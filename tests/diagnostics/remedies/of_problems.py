@@ -217,6 +217,18 @@ _SWITCHES = {
         "none of its vips",
         setup=f"""{BALANCER} -- set Load_Balancer lb1 'ip_port_mappings:"10.0.2.2"="vm2:10.0.2.99"'""",
     ),
+    "invalid backend": _case(
+        """set Load_Balancer lb1 'vips={"10.0.9.9:80"="10.0.2.2:80,10.0.1.300:80"}'""",
+        "is not an IPv4 address with a port",
+        "BACKEND=10.0.2.2:80",
+        BALANCER,
+        works="node1# ip netns exec vm1 curl http://10.0.9.9:80/",
+    ),
+    "invalid address in a list": _case(
+        "set Logical_Router r1 options:ic-route-filter-adv=10.0.1.0/24,10.0.2.0/33",
+        "is not IP or IP/LENGTH",
+        "ADDRESS=10.0.2.0/24",
+    ),
     "unattached load balancer": _case("lb-add lb1 10.0.9.9:80 10.0.2.2:80", "is not attached", "SWITCH=web"),
     "switch without the load balancer": _case(
         "lr-lb-add r1 lb1",

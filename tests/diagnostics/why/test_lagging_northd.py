@@ -45,3 +45,12 @@ def test_ports_whose_names_need_escapes_in_flows_do_not_look_uncompiled(net, nam
     net.sync()
     assert "is ovn-northd running?" not in net.sh("node1", "pyovn problems").out
     assert net.sh("node1", "pyovn why --no-preview vm1 vm2").status == 0
+
+
+def test_ignored_backend_does_not_look_uncompiled(net):
+    net.nbctl("lb-add", "mixed", "10.0.9.9:80", "10.0.2.2:80", "--", "ls-lb-add", "web", "mixed")
+    net.nbctl("set", "Load_Balancer", "mixed", 'vips:"10.0.9.9:80"="10.0.2.2:80,10.0.2.3"')
+    net.sync()
+    done = net.sh("node1", "pyovn why --no-preview vm1 10.0.9.9 tcp/80")
+    net.nbctl("--wait=hv", "lb-del", "mixed")
+    assert done.status == 0, done.out

@@ -188,7 +188,9 @@ def _vips(balancer: nb.LoadBalancer, *, is_placed: bool) -> Iterator[Rule]:
             continue
         # A release that accepts more spellings than the compiler may have flows for them.
         backends = [parse_endpoint(word.strip()) for word in listed.split(",")]
-        is_valid = parse_vip(text, listed) is not None
+        # Upstream has no flows for a VIP with an invalid backend.
+        parsed = parse_vip(text, listed)
+        is_valid = parsed is not None and not parsed.ignored
         is_required = is_placed and is_plain and is_valid and not balancer.health_check
         protocol = (balancer.protocol or "tcp") if vip.port else ""
         addresses = (str(PortAddress(vip.address, vip.ipv6, -1)),)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from ipaddress import IPv4Interface, IPv6Interface, ip_interface
+from ipaddress import IPv4Interface, IPv6Interface
 from typing import Literal, TypeVar
 
 from pyovn.core.value import Value
@@ -25,6 +25,7 @@ from pyovn.logical.actions.conntrack import CtNat
 from pyovn.logical.constants import Constant, Format, parse_constant
 from pyovn.logical.uses import action_uses, match_uses
 from pyovn.northd.registers import NEXT_HOP_IPV4, NEXT_HOP_IPV6
+from pyovn.packet.address_objects import as_interface
 from pyovn.packet.flow import ICMP
 from pyovn.schemas import nb, vswitch
 
@@ -166,7 +167,7 @@ class Question(Value, frozen=True):
     def routers(self, switch: Datapath) -> list[tuple[LogicalPort, IPv4Interface | IPv6Interface]]:
         """The router ports on a switch, each with an address in the question's family."""
         return [
-            (port, ip_interface(f"{address}/{address.mask.bit_count()}"))
+            (port, as_interface(f"{address}/{address.mask.bit_count()}"))
             for port, address in self.network.routers(switch.uuid)
             if address.ipv6 == self.ipv6
         ]

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from ipaddress import ip_address
 
 from pyovn.diagnostics.engine.twin.host import TwinHost, interface_ids
 from pyovn.diagnostics.engine.twin.machine import Identity, Machine
@@ -14,6 +13,7 @@ from pyovn.diagnostics.engine.twin.rows import idle_port
 from pyovn.diagnostics.model.network.addresses import macs_in
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.engine.database import Database
+from pyovn.packet.address_objects import as_address
 from pyovn.packet.udp import VXLAN_PORT
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig
@@ -123,7 +123,7 @@ class Site:
         """
         assert port.chassis is not None
         encaps = self._store.rows(sb.Chassis)[port.chassis].encaps
-        own = ip_address(self._store.rows(sb.Encap)[encaps[0]].ip)
+        own = as_address(self._store.rows(sb.Encap)[encaps[0]].ip)
         header = (_VXLAN_FLAGS | self._store.rows(sb.DatapathBinding)[port.datapath].tunnel_key << 8).to_bytes(8)
         self._vteps[int(own), header] = receive
 
@@ -213,5 +213,5 @@ class Site:
 
 
 def _endpoints(host: TwinHost, family: int) -> list[int]:
-    addresses = [ip_address(encap.ip) for encap in host.encaps]
+    addresses = [as_address(encap.ip) for encap in host.encaps]
     return [int(address) for address in addresses if address.version == family]

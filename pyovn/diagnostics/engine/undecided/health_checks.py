@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ipaddress import IPv4Interface, IPv6Interface, ip_interface
+from ipaddress import IPv4Interface, IPv6Interface
 
 from pyovn.catalogue import health_checks
 from pyovn.diagnostics.model.database.ports import LogicalPort
@@ -10,6 +10,7 @@ from pyovn.diagnostics.model.network.addresses import PortAddress, addresses_in,
 from pyovn.diagnostics.model.network.balancers import without_port
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.northd.port_mappings import parse_mapping
+from pyovn.packet.address_objects import as_interface
 
 
 def probed_from(network: ReadNetwork, mapping: str) -> tuple[LogicalPort, PortAddress] | None:
@@ -35,4 +36,4 @@ def unanswerable(network: ReadNetwork, backend: str, port: LogicalPort, source: 
 
 def router_addresses(network: ReadNetwork, port: LogicalPort) -> list[IPv4Interface | IPv6Interface]:
     """The addresses of the routers on a port's switch."""
-    return [ip_interface(address.with_length) for _, address in network.routers(port.datapath)]
+    return [as_interface(address.with_length) for _, address in network.routers(port.datapath)]

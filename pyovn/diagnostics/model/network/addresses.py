@@ -7,7 +7,7 @@ from functools import lru_cache
 from pyovn.core.value import Value
 from pyovn.logical.port_security import entries_in_effect
 from pyovn.packet.address import format_ipv4, format_ipv6, link_local, parse_ipv4
-from pyovn.packet.address_list import IpAddress, parse_address_lists, parse_ip
+from pyovn.packet.address_list import IpAddress, parse_address_lists, parse_prefix
 from pyovn.packet.flow import SCTP, TCP, UDP
 
 UNKNOWN_MAC = 0x7E93D1C5A6B7
@@ -52,7 +52,7 @@ def parse_address(text: str, mac: int = UNKNOWN_MAC) -> PortAddress | None:
     """Parse `IP` or `IP/LENGTH`. Returns None for anything else."""
     if (number := parse_ipv4(text)) is not None:
         return PortAddress(number, False, 0xFFFFFFFF, mac)
-    ip = parse_ip(text)
+    ip = parse_prefix(text)
     return None if ip is None else _port_address(ip, mac)
 
 

@@ -12,7 +12,7 @@ from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.logical.templates import expand_templates
 from pyovn.packet.address import parse_ipv4
-from pyovn.packet.address_list import split_port
+from pyovn.packet.address_list import parse_host, split_port
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import LoadBalancerOptions
 
@@ -23,7 +23,7 @@ def without_port(text: str) -> str:
     address, _ = split_port(text.strip())
     if parse_ipv4(address) is not None:
         return address
-    return "" if "/" in address else str(parse_address(address) or "")
+    return str(parse_host(address) or "")
 
 
 def vips_of(network: ReadNetwork, balancer: nb.LoadBalancer) -> Iterator[tuple[str, str]]:

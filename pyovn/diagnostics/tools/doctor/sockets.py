@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from ipaddress import ip_address
 from typing import NamedTuple
 
 from pyovn.catalogue.fix import Blank, Fix, joined
@@ -21,6 +20,7 @@ from pyovn.diagnostics.tools.doctor.node import RELAY, SOUTHBOUND, Node
 from pyovn.diagnostics.tools.doctor.services import with_its_options
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.packet.address_list import is_loopback
+from pyovn.packet.address_objects import as_address
 from pyovn.schemas import sb
 
 FROM_TABLE = f"db:{SOUTHBOUND},SB_Global,connections"
@@ -60,12 +60,12 @@ class _Socket(NamedTuple):
 
 def own_addresses(node: Node) -> list[str]:
     """The machine's addresses, apart from loopback and link-local ones."""
-    addresses = (ip_address(each.ip) for each in node.addresses)
+    addresses = (as_address(each.ip) for each in node.addresses)
     return sorted({str(address) for address in addresses if not address.is_loopback and not address.is_link_local})
 
 
 def ip_versions(node: Node) -> set[int]:
-    return {ip_address(address).version for address in own_addresses(node)}
+    return {as_address(address).version for address in own_addresses(node)}
 
 
 def is_foreign(node: Node, address: str) -> bool:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
+from ipaddress import IPv4Network, IPv6Network
 
 from pyovn.diagnostics.engine.reach.space import PORT, PROTOCOL
 from pyovn.diagnostics.engine.reach.traffic import NAMES, parse_traffic
 from pyovn.diagnostics.tools.observe.event import Described, End, Sampled
+from pyovn.packet.address_objects import as_address, as_network
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6
 
 ANY = "any"
@@ -60,15 +61,15 @@ def _is_among(end: End, words: Sequence[str]) -> bool:
 
 def _means(word: str, end: End) -> bool:
     if word in (ANY, INTERNET):
-        return word == ANY or (not end.port and _network(end.address) is not None and ip_address(end.address).is_global)
+        return word == ANY or (not end.port and _network(end.address) is not None and as_address(end.address).is_global)
     if (network := _network(word)) is not None:
-        return _network(end.address) is not None and ip_address(end.address) in network
+        return _network(end.address) is not None and as_address(end.address) in network
     is_switch = word.removeprefix("switch:") in (end.switch, *end.switch_names)
     return bool(end.port) and (word in (end.port, *end.names) or is_switch or word.removeprefix("@") in end.groups)
 
 
 def _network(word: str) -> IPv4Network | IPv6Network | None:
     try:
-        return ip_network(word, strict=False)
+        return as_network(word, strict=False)
     except ValueError:
         return None

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from ipaddress import ip_interface
 
 from pyovn.catalogue.fault import Fault
 from pyovn.core.listing import counted
@@ -18,6 +17,7 @@ from pyovn.diagnostics.tools.picture.picture import SEVERAL, Element, Link, Pict
 from pyovn.diagnostics.tools.picture.rules import Rules
 from pyovn.ovsdb.store import Store
 from pyovn.packet.address_list import split_words
+from pyovn.packet.address_objects import as_interface
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
@@ -255,6 +255,6 @@ def _networks(store: Store) -> dict[str, list[str]]:
 
 def _network(text: str) -> str:
     try:
-        return str(ip_interface(text).network)
+        return str(as_interface(text).network)
     except ValueError:
         return text

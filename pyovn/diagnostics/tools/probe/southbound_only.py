@@ -7,7 +7,6 @@ and those are recovered from the flows. No other row is known, so an answer name
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from ipaddress import ip_network
 from typing import Any, TypeVar
 
 from pyovn.catalogue.fault import Fault, lost_if
@@ -25,6 +24,7 @@ from pyovn.logical.actions.dhcp import PutDhcpOptions
 from pyovn.logical.uses import action_uses
 from pyovn.ovsdb.row import Table
 from pyovn.packet.address import format_mac
+from pyovn.packet.address_objects import as_network
 from pyovn.schemas import nb, sb
 
 T = TypeVar("T", bound=Table)
@@ -70,7 +70,7 @@ def _dhcp_options(network: ReadNetwork, port: LogicalPort) -> Iterator[nb.DHCPOp
             continue
         for action in action_uses(flow.actions).of(PutDhcpOptions):
             options = {setting.option.name: setting.format().partition(" = ")[2] for setting in action.settings}
-            subnet = ip_network(options.pop("offerip") + "/" + options.get("netmask", "32"), strict=False)
+            subnet = as_network(options.pop("offerip") + "/" + options.get("netmask", "32"), strict=False)
             # A row without a server's MAC address counts as invalid. The real one is in another flow, and decides
             # nothing here.
             options["server_mac"] = format_mac(UNKNOWN_MAC)

@@ -17,8 +17,19 @@ from pyovn.ovsdb.foreign import Origin
 from pyovn.schemas import nb as northbound
 from pyovn.schemas import sb as southbound
 
-HOSTS = ("Chassis", "Chassis_Private", "Datapath_Binding", "Encap", "Port_Binding", "SB_Global")
-"""The southbound tables that describe the chassis, and the release of their logical flows."""
+HOSTS = (
+    "Chassis",
+    "Chassis_Private",
+    "Datapath_Binding",
+    "Encap",
+    "IGMP_Group",
+    "Learned_Route",
+    "Port_Binding",
+    "SB_Global",
+)
+"""The southbound tables that describe the chassis, the addresses that they have learned, and the release of their
+logical flows.
+"""
 
 
 def of_hosts(rows: list[Change]) -> list[Change]:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from ipaddress import ip_network
 from typing import NamedTuple, TypeAlias
 
 from pyovn.catalogue.fix import Fix, is_testable, line_of, notes_of
@@ -27,6 +26,7 @@ from pyovn.diagnostics.tools.policy.difference import TrafficChange
 from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.diagnostics.tools.repair import TESTING
 from pyovn.diagnostics.tools.repair.side_effects import ALSO_RESTORES, side_effects
+from pyovn.packet.address_objects import as_network
 from pyovn.schemas import nb
 
 MAX_COMMANDS = 12
@@ -251,7 +251,7 @@ def _named_servers(preview: Preview) -> tuple[str, ...]:
     texts += (" ".join(row.addresses) for row in preview.stores[0].rows(nb.AddressSet).values())
     for word in set(re.findall(r"[\w.:/]+", " ".join(texts))):
         with suppress(ValueError):
-            prefix = ip_network(word, strict=False)
+            prefix = as_network(word, strict=False)
             if prefix.prefixlen and not (
                 prefix.is_multicast or prefix.is_reserved or prefix.is_link_local or prefix.is_unspecified
             ):

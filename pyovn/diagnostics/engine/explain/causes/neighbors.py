@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from ipaddress import ip_address
-
 from pyovn.catalogue.entries import entries_listing, with_entry
 from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.catalogue.fix import Blank, Guess
@@ -35,6 +33,7 @@ from pyovn.diagnostics.model.outside.routers import routers_near
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
+from pyovn.packet.address_objects import as_address
 from pyovn.schemas import nb
 from pyovn.schemas.sb_settings import PortOptions
 
@@ -48,7 +47,7 @@ def no_router(question: Question, leg: Leg) -> Fault:
     for lease in leases(network, leg.port.datapath, network.port_number(leg.port.name)):
         if destination and is_within(leg.source, lease.row.cidr) and lease.lacks_route(destination):
             return _without_route(question, leg, lease.row)
-    if ip_address(leg.destination) in subnet_of(leg.source):
+    if as_address(leg.destination) in subnet_of(leg.source):
         return _not_beside(question, leg, leg.destination)
     return without_router(question, leg.port, leg.source)
 
@@ -92,7 +91,7 @@ def _moved_gateway(question: Question, leg: Leg) -> Fault | None:
     guest = question.network.guests.get(leg.port.name)
     if guest is None or leg.next_hop not in [route.via for route in guest.routes]:
         return None
-    routers = [(port, own) for port, own in question.routers(switch) if ip_address(leg.next_hop) in own.network]
+    routers = [(port, own) for port, own in question.routers(switch) if as_address(leg.next_hop) in own.network]
     if not routers:
         return without_router(question, leg.port, leg.source)
     (port, own), *others = routers
@@ -108,7 +107,7 @@ def _not_beside(question: Question, leg: Leg, address: str) -> Fault:
     switch = question.network.datapath(leg.port.datapath)
     port = (question.start if leg is question.back else question.goal).port
     is_elsewhere = port is not None and port.datapath != switch.uuid and address in ips_of(port)
-    needs_router = not question.routers(switch) and ip_address(address) not in subnet_of(leg.source)
+    needs_router = not question.routers(switch) and as_address(address) not in subnet_of(leg.source)
     if needs_router and (is_elsewhere or (not leg.port.kind and sides_of(question, switch.uuid))):
         return without_router(question, leg.port, leg.source)
     if port is None or not is_elsewhere:
@@ -116,7 +115,7 @@ def _not_beside(question: Question, leg: Leg, address: str) -> Fault:
     other = question.network.datapath(port.datapath)
     fact = f"{leg.source} and {address} are in one subnet, but on two switches: {called(switch)} and {called(other)}"
     decided = Row("Logical_Switch", called(other), "ports", other.northbound)
-    is_at_home = any(ip_address(address) in own.network for _, own in question.routers(other))
+    is_at_home = any(as_address(address) in own.network for _, own in question.routers(other))
     if is_at_home or any(address in ips_of(each) for each in question.network.ports(switch.uuid)):
         return Fault(f"{fact}, which are separate networks with the same addresses", decided)
     row = question.northbound.named(nb.LogicalSwitchPort, port.name)

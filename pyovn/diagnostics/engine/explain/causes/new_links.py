@@ -6,7 +6,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from ipaddress import ip_address, ip_interface
 
 from pyovn.catalogue.fix import Blank, Fix, Guess, nbctl
 from pyovn.diagnostics.engine.explain.causes.router_rows import Subnet, covers, is_uplink, routes_of, rules_of
@@ -21,6 +20,7 @@ from pyovn.diagnostics.model.outside.leases import default_routes, with_options
 from pyovn.diagnostics.model.outside.routers import external_gateways, stated_gateways
 from pyovn.diagnostics.model.outside.segments import Segment, bridged, physical_ports
 from pyovn.ovsdb.row import Table
+from pyovn.packet.address_objects import as_address, as_interface
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
 
@@ -33,7 +33,7 @@ def unused_name(question: Question, table: type[Table], name: str) -> str:
 
 def mac_for(address: str) -> str:
     """A locally administered MAC address for a new router port."""
-    return "02:00:" + ":".join(f"{byte:02x}" for byte in ip_interface(address).packed[-4:])
+    return "02:00:" + ":".join(f"{byte:02x}" for byte in as_interface(address).packed[-4:])
 
 
 def gateway_host(question: Question, switch: str) -> str:
@@ -101,7 +101,7 @@ def lost_address(question: Question, switch: Datapath, subnet: Subnet, router: n
     own_hops = [route.nexthop for route in routes_of(question, router)] if router else []
     for address, reason in _expected_addresses(question, switch, router):
         is_usable = is_within(address, str(subnet)) and "/" not in address and address not in own_hops
-        if is_usable and int(ip_address(address)) not in taken:
+        if is_usable and int(as_address(address)) not in taken:
             return Guess(address, "IP", reason)
     if network.localnets(switch.uuid) or any(is_within(hop, str(subnet)) for hop in own_hops):
         # A machine that no row shows may have any address there.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import IPv4Interface, IPv6Interface, ip_address
+from ipaddress import IPv4Interface, IPv6Interface
 
 from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.catalogue.fix import Blank, Fix, Guess
@@ -43,6 +43,7 @@ from pyovn.diagnostics.model.outside.routers import knows_all_routes, translates
 from pyovn.diagnostics.model.outside.zones import all_remote_ports
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
+from pyovn.packet.address_objects import as_address
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import LoadBalancerOptions
 
@@ -367,7 +368,7 @@ def private_source(question: Question, leg: Leg) -> Iterator[Fault]:
     source = leg.seen_source
     switch = question.network.datapath(leg.departed.datapath)
     uplinks = question.routers(switch)
-    is_on_link = any(ip_address(ip) in own.network for ip in (source, leg.seen_destination) for _, own in uplinks)
+    is_on_link = any(as_address(ip) in own.network for ip in (source, leg.seen_destination) for _, own in uplinks)
     if not is_private(source) or not uplinks or is_on_link or leg.is_understood:
         return
     if translates(question.network, leg.departed.datapath):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import ip_interface, ip_network
 
 from pyovn.catalogue.fix import Blank, Fix, Guess
 from pyovn.catalogue.links import route_options
@@ -24,6 +23,7 @@ from pyovn.diagnostics.model.outside.routers import physical_routers, stated_gat
 from pyovn.diagnostics.model.outside.segments import physical_ports
 from pyovn.logical.lexer import quote
 from pyovn.packet import slot
+from pyovn.packet.address_objects import as_interface, as_network
 from pyovn.packet.flow import ETH_IPV6
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import RouterPortOptions
@@ -96,7 +96,7 @@ def routes_for(question: Question, last: TraceStep) -> list[nb.LogicalRouterStat
     destination = destination_of(last)
     rows = [row for row in static_routes(question, last.datapath) if (row.route_table or "") == table]
     fitting = [route for route in rows if route.policy != "src-ip" and is_within(destination, route.ip_prefix)]
-    return sorted(fitting, key=lambda route: -ip_network(route.ip_prefix, strict=False).prefixlen)
+    return sorted(fitting, key=lambda route: -as_network(route.ip_prefix, strict=False).prefixlen)
 
 
 def source_routes_for(question: Question, last: TraceStep) -> list[nb.LogicalRouterStaticRoute]:
@@ -113,7 +113,7 @@ def network_of(question: Question, destination: str, router: Datapath | None = N
     for port in question.northbound.where(nb.LogicalRouterPort):
         for network in port.networks:
             if (own is None or port.name in own) and is_within(destination, network):
-                return str(ip_interface(network).network)
+                return str(as_interface(network).network)
     return ""
 
 

@@ -6,8 +6,6 @@ row in the log.
 
 from __future__ import annotations
 
-from ipaddress import ip_address
-
 from pyovn.catalogue.fault import Fault, Row
 from pyovn.catalogue.fix import Blank, Guess, atom, nbctl
 from pyovn.core.value import replace
@@ -28,6 +26,7 @@ from pyovn.diagnostics.model.clouds.needs import EnableRouter
 from pyovn.diagnostics.model.database.ports import Datapath
 from pyovn.diagnostics.model.network.addresses import is_within
 from pyovn.diagnostics.model.network.words import called, place
+from pyovn.packet.address_objects import as_address
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
@@ -53,7 +52,7 @@ def missing_router(question: Question, switch: Datapath, address: str, *, is_nex
     fact = f"no port on {place(switch)} has the address {address}"
     subnet = subnet_on(question, switch, address)
     sides = [(side, peer_of(question, side)) for side in sides_of(question, switch.uuid)]
-    is_gateway = is_next_hop or (subnet.num_addresses > 2 and ip_address(address) == subnet[1])
+    is_gateway = is_next_hop or (subnet.num_addresses > 2 and as_address(address) == subnet[1])
     for port in (port for _, port in sides if port and has_address(port, address)):
         is_narrow = not any(covers(port, str(each)) for each in (subnet[0], subnet[-1]))
         return disabled_router(question, port) or (

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from ipaddress import IPv4Network, IPv6Network, ip_network
+from ipaddress import IPv4Network, IPv6Network
 from typing import TypeAlias
 
 from pyovn.diagnostics.engine.explain.question import Question
@@ -12,6 +12,7 @@ from pyovn.diagnostics.model.database.ports import Datapath
 from pyovn.diagnostics.model.network.addresses import is_within
 from pyovn.diagnostics.model.network.links import has_gateway
 from pyovn.diagnostics.model.outside.routers import external_gateways
+from pyovn.packet.address_objects import as_network
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
@@ -20,7 +21,7 @@ Subnet: TypeAlias = IPv4Network | IPv6Network
 
 def subnet_of(address: str) -> Subnet:
     """The likely subnet of an address whose prefix length is unknown."""
-    return ip_network(f"{address}/{64 if ':' in address else 24}", strict=False)
+    return as_network(f"{address}/{64 if ':' in address else 24}", strict=False)
 
 
 def subnet_on(question: Question, switch: Datapath, address: str) -> Subnet:
@@ -28,7 +29,7 @@ def subnet_on(question: Question, switch: Datapath, address: str) -> Subnet:
     network = question.network
     known = (*external_gateways(network, switch.uuid), *(own for _, own in network.routers(switch.uuid)))
     covering = [own.with_length for own in known if own.has_subnet and is_within(address, own.with_length)]
-    return ip_network(covering[0], strict=False) if covering else subnet_of(address)
+    return as_network(covering[0], strict=False) if covering else subnet_of(address)
 
 
 def sides_of(question: Question, switch: str) -> list[nb.LogicalSwitchPort]:

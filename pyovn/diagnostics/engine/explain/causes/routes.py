@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import ip_network
 
 from pyovn.catalogue.entries import entries_listing
 from pyovn.catalogue.fault import Fate, Fault, Row, lost_if
@@ -42,6 +41,7 @@ from pyovn.diagnostics.model.outside.routers import external_gateways, stated_ro
 from pyovn.diagnostics.model.outside.segments import segment_name
 from pyovn.logical.uses import action_uses, match_uses
 from pyovn.northd.pipeline import Stage
+from pyovn.packet.address_objects import as_network
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import GlobalOptions, RouterPortOptions
 from pyovn.schemas.sb_settings import PortOptions
@@ -114,7 +114,7 @@ def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Fault:
     default_prefix = "::/0" if question.ipv6 else "0.0.0.0/0"
     prefix = network_of(question, destination)
     if not prefix:
-        prefix = str(ip_network(destination)) if is_inside else default_prefix
+        prefix = str(as_network(destination)) if is_inside else default_prefix
     hop = commands.next_hop(question, leg, router)
     words = "lr-route-add", question.record(router), prefix, hop
     decided = Row("Logical_Router", called(router), "static_routes", router.northbound)
