@@ -39,6 +39,8 @@ from pyovn.vswitch.datapath.ebpf.program.skb import (
 
 HARMLESS, UNUSUAL, INVALID = range(3)
 """The results of `check`. An unusual frame may be judged only after ovs-vswitchd has finished its offloads."""
+_TUNNELED = 3
+"""The result of truncating a frame that is marked as a tunnel packet, which the kernel always refuses."""
 
 _EINVAL = 22
 _ENOTSUPP = 524
@@ -46,6 +48,8 @@ _LABELS_SIZE = 12
 """The size of the MPLS labels in a key. No other frame without IP or ARP has fields after its Ethernet type."""
 _LONGEST_HEADERS = 1024
 """The kernel also refuses to truncate a frame to a great length, which must not be taken for an answer."""
+_EARLIEST_INNER_CHECKSUM = 64
+"""The kernel lets no guest put the checksum of a tunnel packet before this offset."""
 _SAVED_PARTS = 3
 _LONGEST_SAVED = _SAVED_PARTS * MAX_SUMMED
 
@@ -167,8 +171,13 @@ def _check_checksum(skb: Skb, packet: Packet) -> int:
     if not judged or judged > _LONGEST_HEADERS:
         return UNUSUAL
     if _save_ordinary_payload(skb, packet):
-        return _truncate_and_restore(skb, packet, judged)
-    return _truncate_copy(skb, judged)
+        result = _truncate_and_restore(skb, packet, judged)
+    else:
+        result = _truncate_copy(skb, judged)
+    if result != _TUNNELED:
+        return result
+    # If the frame still has our own tunnel headers, the mark is that of a switch on this machine.
+    return HARMLESS if packet.layers.l2 or judged <= _EARLIEST_INNER_CHECKSUM else UNUSUAL
 
 
 def _save_ordinary_payload(skb: Skb, packet: Packet) -> bool:
@@ -235,13 +244,12 @@ def answer_trial(skb: Skb) -> bool:
 
 
 def _truncate(skb: Skb, judged: int) -> int:
-    """Try to cut off all checksums that begin after the judged bytes. The frame is harmless if its own is among them.
-
-    The kernel does not truncate a frame that it has put into a tunnel itself, whose checksum is in the inner packet.
-    """
+    """Truncate the frame so that only a checksum within the judged bytes would remain whole, and classify it."""
     error = skb.change_tail(judged + sizeof(Short) - 1, 0)
+    if error == -_ENOTSUPP:
+        return _TUNNELED
     if error:
-        return HARMLESS if error in (-_EINVAL, -_ENOTSUPP) else INVALID
+        return HARMLESS if error == -_EINVAL else INVALID
     # Only a frame without an open checksum can be marked as verified. The mark also spares its receiver some work.
     skb.csum_level(RAISE_LEVEL)
     return HARMLESS if skb.csum_level(QUERY_LEVEL) >= 0 else INVALID
