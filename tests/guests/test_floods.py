@@ -5,6 +5,7 @@ The switch is stopped while the guest floods, so the tests count frames and need
 
 import pytest
 
+from pyovn.packet.offload import MAX_SEGMENTS
 from tests.guests import frames
 from tests.guests.rules import SYN, TCP, UDP, Acl, fields_of
 
@@ -32,3 +33,15 @@ def test_other_guest_waits_for_few_segments_of_a_flood(host, name):
     ports = [fields_of(frame).get("tp_dst") for frame in host.arrivals()]
     assert 67 in ports
     assert ports.index(67) < FEW_SEGMENTS
+
+
+@pytest.mark.parametrize("name", FLOODS)
+def test_ebpf_program_lets_a_bounded_number_of_segments_wait(host, name):
+    if host.kind != "ebpf":
+        pytest.skip("the other datapaths bound their queues by the size of a socket")
+    host.enforce(Acl([], is_allow_list=False))
+    host.empty_cache()
+    with host.stopped():
+        for _ in range(24):
+            host.send("vm", FLOODS[name], "plain")
+    assert len(host.arrivals()) <= MAX_SEGMENTS
