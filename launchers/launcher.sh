@@ -1,5 +1,6 @@
 #!/bin/sh
 # @PROGRAM@: starts Python on one function of the package, without `site`, which would cost more than the command itself.
+# The option pyovn_lean tells the package that this is a short command (pyovn/core/role.py).
 # The interpreter is the one beside this file; the package is where this file's installation put it.
 self=$0
 [ -h "$self" ] && self=$(command -p readlink -f "$self")
@@ -14,7 +15,7 @@ if [ -z "$folder" ]; then
     python=${python##*/}
 fi
 [ -x "$bin/$python" ] && python=$bin/$python
-[ -d "$folder/pyovn" ] && exec "$python" -I -S -X utf8 -c \
+[ -d "$folder/pyovn" ] && exec "$python" -I -S -X utf8 -X pyovn_lean -c \
     'import sys; sys.path.append(sys.argv.pop(1)); sys.argv[0] = "@PROGRAM@"; from @MODULE@ import @FUNCTION@ as main; sys.exit(main())' "$folder" "$@"
 
 # The package has been moved: whoever finds it may start it.

@@ -25,6 +25,7 @@ ROOT = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT))
 
 from pyovn import __version__  # noqa: E402
+from pyovn.core.role import LEAN_OPTION  # noqa: E402
 from pyovn.runtime.commit import record_commit  # noqa: E402
 
 PYTHON_VERSION = "3.11"
@@ -105,13 +106,26 @@ def install_pyovn(conda, wheel, build):
         record.unlink()
     (packages / "share").rename(build / "share")
 
-    template = (ROOT / "launchers/bundled.sh").read_text().replace("@PYTHON@", PYTHON)
-    for program in os.listdir(packages / "bin"):
-        module = f"pyovn.programs.{program.replace('-', '_')}"
-        launcher = build / "bin" / program
-        launcher.write_text(template.replace("@PROGRAM@", program).replace("@MODULE@", module))
+    for installed in (packages / "bin").iterdir():
+        launcher = build / "bin" / installed.name
+        launcher.write_text(bundled_launcher(installed))
         launcher.chmod(0o755)
     shutil.rmtree(packages / "bin")
+
+
+def bundled_launcher(installed):
+    """The text of the launcher that replaces the one that pip has installed. It states the same role."""
+    lean = " ".join(LEAN_OPTION)
+    marks = {
+        "@PYTHON@": PYTHON,
+        "@PROGRAM@": installed.name,
+        "@MODULE@": f"pyovn.programs.{installed.name.replace('-', '_')}",
+        "@ROLE@": lean if lean in installed.read_text() else "",
+    }
+    text = (ROOT / "launchers/bundled.sh").read_text()
+    for mark, value in marks.items():
+        text = text.replace(mark, value)
+    return text
 
 
 def check_glibc(build):

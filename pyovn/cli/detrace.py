@@ -12,8 +12,8 @@ from pyovn.cli import operations as ops
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.ctl.grammar import TLS
 from pyovn.cli.options import CLIENT_TLS, COMMON, Option, options_in_order
-from pyovn.cli.packages import reach_packages
 from pyovn.cli.trace import default_remote
+from pyovn.core.role import reach_packages
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Connect, Writer

@@ -15,9 +15,9 @@ from pyovn.cli.ctl.program import Program, takes
 from pyovn.cli.getopt import SHORT, OptionError, getopt, require_one_pair
 from pyovn.cli.nbctl import PROGRAM
 from pyovn.cli.nbctl.problems import NAMED_SOUTHBOUND
-from pyovn.cli.packages import reach_packages
 from pyovn.cli.why.host_access import HostAccess
 from pyovn.cli.why.invocation import QuestionRun, is_file, names_zones
+from pyovn.core.role import reach_packages
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Writer

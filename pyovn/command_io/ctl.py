@@ -42,7 +42,7 @@ def is_database_file(database: str, remotes: str) -> bool:
 
 
 def _read(target: Target) -> Client:
-    from pyovn.cli.packages import reach_packages
+    from pyovn.core.role import reach_packages
 
     reach_packages()
     from pyovn.cli.copies import ReadOnlyClient
@@ -61,7 +61,7 @@ def _read(target: Target) -> Client:
 
 def open_switch(remote: str, tls: Mapping[str, str]) -> Switch:
     """Open a session with an OpenFlow switch."""
-    from pyovn.cli.packages import reach_packages
+    from pyovn.core.role import reach_packages
 
     reach_packages()
     from pyovn.cli.ofctl.client import OpenFlowClient

@@ -4,10 +4,11 @@
 
 from __future__ import annotations
 
+import gc
+
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl import grammar
 from pyovn.cli.ctl.session import Session
-from pyovn.cli.packages import reach_packages
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -53,9 +54,12 @@ def detach(session: Session, words: list[str], rest: list[str]) -> int:
     """Become a daemon."""
     if rest:
         raise CommandError("non-option arguments not supported with --detach (use --help for help)")
-    reach_packages()
+    from pyovn.runtime.process.lasting import restart_if_lean
+
+    restart_if_lean()
     from pyovn.command_io.ctl_service import serve
 
+    gc.enable()
     return serve(session, words)
 
 

@@ -6,7 +6,7 @@ and opens no socket. `loop.py` and `transport.py` define its environment: an eve
 to the remotes of `remote.py`. `runtime/io/` implements both on the operating system, and the lab in simulated time.
 
 - `value.py`: immutable values. `plain_value.py` and `json_values.py` are replacements for commands that must start
-  quickly.
+  quickly. `role.py` says whether this process is such a command.
 - `budget.py`: long work pauses when it has used its share of an event loop iteration.
 - `failure.py`: an exception skips one row or packet, instead of ending the daemon.
 - `management.py`: the commands of `ovs-appctl`. `coverage.py` has the event counters, and `stopwatch.py` the

@@ -6,8 +6,6 @@ most entries are of no more use, or when they have taken in many long texts. So 
 
 from __future__ import annotations
 
-import sys
-
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -48,24 +46,30 @@ def clearable_cache(size: int) -> Callable[[F], F]:
 def text_cache(size: int) -> Callable[[F], F]:
     """Like `clearable_cache`, for a function of one text that command-line tools use too.
 
-    They run without `site`, and importing `functools` would add a quarter to their run time. So they get a dictionary,
-    which lasts only as long as the command.
+    Importing `functools` would add a quarter to their run time. So this cache is a dictionary, which is emptied when it
+    is full.
     """
 
     def decorate(function: F) -> F:
-        if "site" not in sys.modules:
-            return _Results(function).__getitem__  # type: ignore[return-value]
-        return clearable_cache(size)(function)
+        results = _Results(function, size)
+        _clearers.append(results.clear)
+        return results.__getitem__  # type: ignore[return-value]
 
     return decorate
 
 
 class _Results(dict[str, object]):
-    def __init__(self, function: Callable[[str], object]) -> None:
+    def __init__(self, function: Callable[[str], object], size: int) -> None:
         self._function = function
+        self._size = size
 
     def __missing__(self, text: str) -> object:
-        self[text] = result = self._function(text)
+        if len(text) >= LONG_TEXT:
+            TURNOVER.long_text += len(text)
+        if len(self) >= self._size:
+            self.clear()
+        result = self._function(text)
+        self[text] = result
         return result
 
 
@@ -76,8 +80,13 @@ def clearable_dict() -> dict[Any, Any]:
     return made
 
 
+def all_caches() -> list[object]:
+    """The objects that hold the caches' entries."""
+    return [clear.__self__ for clear in _clearers]  # type: ignore[attr-defined]
+
+
 def clear_caches() -> None:
-    """Empty every cache that was declared with `clearable_cache` or `clearable_dict`."""
+    """Empty every cache that was made by this module."""
     TURNOVER.removed = 0
     TURNOVER.long_text = 0
     for clear in _clearers:

@@ -1,6 +1,6 @@
 """Replacements for msgspec's `Struct` and for `enum` that are quick to import and to declare.
 
-`value.py` exports them in command-line tools.
+`value.py` exports them in a lean process.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 
 
 FEW = 20
+_set = object.__setattr__
 
 
 class ValueKind(type):
@@ -37,6 +38,8 @@ class ValueKind(type):
             # Do not inherit `__init__`: the base class may later get a generated one that lacks this subclass's fields.
             space["__init__"] = Value.__init__
         space["__match_args__"] = space["__struct_fields__"] = inherited + names
+        if bases and not options.get("frozen", bases[0] is not Value):
+            raise TypeError(f"the value class {name} must be declared with frozen=True")
         if not options.get("eq", True):
             space["__eq__"] = object.__eq__
             space["__hash__"] = object.__hash__
@@ -70,11 +73,21 @@ class Value(metaclass=ValueKind):
             raise TypeError(f"unexpected arguments for {cls.__name__}; its fields are {', '.join(names)}")
         defaults = cls.__struct_defaults__
         for name, value in zip(names, values):
-            setattr(self, name, value)
+            _set(self, name, value)
         for name in names[len(values) :]:
             if name not in named and name not in defaults:
                 raise TypeError(f"{cls.__name__} needs a value for {name}")
-            setattr(self, name, named[name] if name in named else defaults[name])
+            _set(self, name, named[name] if name in named else defaults[name])
+
+    def __setattr__(self, name: str, value: object) -> None:
+        raise AttributeError(f"immutable type: {type(self).__name__!r}")
+
+    def __delattr__(self, name: str) -> None:
+        raise AttributeError(f"immutable type: {type(self).__name__!r}")
+
+    def __reduce__(self) -> tuple[type, tuple[Any, ...]]:
+        """Let `copy` and `pickle` call the constructor, because they cannot set the fields."""
+        return type(self), tuple(getattr(self, field) for field in self.__struct_fields__)
 
     def __eq__(self, other: object) -> bool:
         if type(self) is not type(other):
@@ -95,9 +108,11 @@ def constructor(cls: type[Value]) -> Any:
     parameters = "".join(
         f", {field}=defaults[{field!r}]" if field in defaults else f", {field}" for field in cls.__struct_fields__
     )
-    body = "; ".join(f"self.{field} = {field}" for field in cls.__struct_fields__) or "pass"
+    # The slots' own setters are the fastest way past `Value.__setattr__`.
+    setters = {f"_set_{field}": getattr(cls, field).__set__ for field in cls.__struct_fields__}
+    body = "; ".join(f"_set_{field}(self, {field})" for field in cls.__struct_fields__) or "pass"
     made: dict[str, Any] = {}
-    exec(f"def __init__(self{parameters}): {body}", {"defaults": defaults}, made)
+    exec(f"def __init__(self{parameters}): {body}", {"defaults": defaults, **setters}, made)
     return made["__init__"]
 
 
@@ -154,13 +169,69 @@ class EnumKind(type):
     def __iter__(cls) -> Iterator[Any]:
         return iter(cls.by_value.values())
 
+    def __len__(cls) -> int:
+        return len(cls.by_value)
 
-class Enum(metaclass=EnumKind): ...
+    def __bool__(cls) -> bool:
+        return True
 
 
-class IntEnum(int, metaclass=EnumKind):
-    """An enumeration of numbers."""
+class Enum(metaclass=EnumKind):
+    """An enumeration."""
+
+    name: str
+    value: Any
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__}.{self.name}: {self.value!r}>"
+
+    def __str__(self) -> str:
+        return f"{type(self).__name__}.{self.name}"
+
+    def __reduce_ex__(self, protocol: object) -> tuple[type, tuple[Any]]:
+        """Make a copy of a member the member itself."""
+        return type(self), (self.value,)
 
 
-class IntFlag(int, metaclass=EnumKind):
-    """An enumeration of bits."""
+class IntEnum(int, Enum):
+    """An enumeration of numbers. A member prints as its number."""
+
+    __repr__ = Enum.__repr__
+    __str__ = int.__repr__
+    __reduce_ex__ = Enum.__reduce_ex__
+
+
+class IntFlag(IntEnum):
+    """An enumeration of bits. A combination of bits belongs to the class too."""
+
+    def __or__(self, other: int) -> Any:
+        return type(self)(self.value | int(other))
+
+    def __and__(self, other: int) -> Any:
+        return type(self)(self.value & int(other))
+
+    def __xor__(self, other: int) -> Any:
+        return type(self)(self.value ^ int(other))
+
+    __ror__ = __or__
+    __rand__ = __and__
+    __rxor__ = __xor__
+
+    def __invert__(self) -> Any:
+        """The other bits, up to the highest one that has a name."""
+        width = max(type(self).by_value).bit_length()
+        return self ^ ((1 << width) - 1)
+
+    def __contains__(self, other: IntFlag) -> bool:
+        return bool(self.value & other.value == other.value)
+
+    def __iter__(self) -> Iterator[Any]:
+        return (member for member in type(self) if member.value & self.value)
+
+    def __repr__(self) -> str:
+        names = [member.name for member in self]
+        if not names:
+            return f"<{type(self).__name__}: {self.value}>"
+        if unnamed := self.value & ~sum(type(self).by_value):
+            names.append(str(unnamed))
+        return f"<{type(self).__name__}.{'|'.join(names)}: {self.value}>"

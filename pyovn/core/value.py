@@ -5,17 +5,17 @@
         max_len: int = 0
 
 Daemons create hundreds of thousands of instances, so there `Value` is msgspec's `Struct` and the enumerations come from
-`enum`. Importing those two modules takes longer than running a command-line tool. The tools' launcher therefore starts
-Python without `site`, and this module then exports the equivalent classes of `plain_value`, unless the tool has loaded
-`site` for longer work.
+`enum`. Importing those two modules takes longer than running a command-line tool. So in a lean process (`role.py`),
+this module exports the equivalent classes of `plain_value`.
 """
 
 from __future__ import annotations
 
-import sys
+from pyovn.core import role
 
 TYPE_CHECKING = False
-if TYPE_CHECKING or "site" in sys.modules:
+if TYPE_CHECKING or not role.is_lean():
+    role.reach_packages()
     from enum import Enum, IntEnum, IntFlag
 
     from msgspec import Struct as Value

@@ -16,6 +16,11 @@ EVERY_DAEMON = {
         "Set the output format of this connection. `ovs-appctl --format` sends this command."
     ),
     "memory/show": "Print the daemon's memory use, or the numbers of objects that use memory.",
+    "memory/census [CLASS]...": (
+        "Print the memory that is in use, with and without caches, and the bytes that each variable of the daemon "
+        "keeps alive. Instances of a CLASS are counted as a whole. A copy of the daemon does the counting, and needs "
+        "up to three times the daemon's memory. The format and the names may change with any release."
+    ),
     "coverage/show": "Print the event counters, with their recent rates.",
     "coverage/read-counter COUNTER": "Print the total of one event counter.",
     "vlog/list": "Print the log level of each module for each destination.",

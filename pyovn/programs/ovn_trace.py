@@ -6,10 +6,10 @@ import os
 import sys
 
 from pyovn.cli.client import CommandError
-from pyovn.cli.packages import reach_packages
 from pyovn.cli.trace import NAME, parse, run
 from pyovn.command_io.ctl import connect, open_switch
 from pyovn.command_io.ending import end, entry_point
+from pyovn.core.role import reach_packages
 
 
 @entry_point
@@ -26,11 +26,14 @@ def main() -> None:
 
         sys.stdout.write(version_text(NAME))
         end(0)
-    reach_packages()
     if "detach" in line and "help" not in line:
+        from pyovn.runtime.process.lasting import restart_if_lean
+
+        restart_if_lean()
         from pyovn.command_io.trace_service import serve
 
         end(serve(line, words, os.environ))
+    reach_packages()
     end(run(words, os.environ, out=sys.stdout, err=sys.stderr, connect=connect, open_switch=open_switch))
 
 

@@ -31,7 +31,7 @@ class _Outside:
 
     def daemon(self) -> OfctlDaemon:
         if self._daemon is None:
-            from pyovn.cli.packages import reach_packages
+            from pyovn.core.role import reach_packages
 
             reach_packages()
             from pyovn.command_io.ofctl_daemon import OfctlDaemon
@@ -60,6 +60,10 @@ def main() -> None:
     gc.disable()
     try:
         options = OfctlOptions(sys.argv[1:])
+        if options.operands[:1] in (["monitor"], ["snoop"]):
+            from pyovn.runtime.process.lasting import restart_if_lean
+
+            restart_if_lean()
         outside = _Outside(options)
         if options.among(LOGGING):
             outside.daemon()

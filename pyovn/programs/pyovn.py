@@ -118,7 +118,7 @@ def run(words: Sequence[str]) -> int:
         return 1
     from importlib import import_module
 
-    from pyovn.cli.packages import reach_packages
+    from pyovn.core.role import reach_packages
 
     if words[0] != "why":
         # Do not import `site` for `pyovn why`, whose whole run usually takes less time than adding site-packages to the

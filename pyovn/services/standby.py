@@ -15,9 +15,9 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from pyovn.cli.packages import reach_packages
 from pyovn.cli.services.daemon import Daemon
 from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, FLOWS_INSTALLED, FLOWS_STATUS, NOT_ON_STANDBY, STANDBY
+from pyovn.core.role import reach_packages
 from pyovn.services import service
 from pyovn.services.commands import ServiceError, say, warn
 

@@ -131,7 +131,8 @@ def place(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Place]:
     for name, module in (("ovn-nbctl", "ovn_nbctl:main"), ("ovs-appctl", "ovs_appctl:main")):
         file, function = module.split(":")
         (bin_folder / name).write_text(
-            f'#!/bin/sh\nPYTHONPATH={ROOT} exec {sys.executable} -S -c \'import sys; sys.argv[0] = "{name}"; '
+            f"#!/bin/sh\nPYTHONPATH={ROOT} exec {sys.executable} -S -X pyovn_lean "
+            f'-c \'import sys; sys.argv[0] = "{name}"; '
             f'from pyovn.programs.{file} import {function} as main; main()\' "$@"\n'
         )
         (bin_folder / name).chmod(0o755)

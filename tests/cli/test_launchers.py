@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.core.role import LEAN_OPTION
 from tests.runtime.processes import MAINS
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -91,7 +92,9 @@ def test_programs_run_without_site_packages_on_the_path(name: str, words: list[s
         f"import sys; sys.path.append({str(ROOT)!r}); sys.argv[0] = {name!r}; from {module} import {function} as main; "
         "sys.exit(main())"
     )
-    done = subprocess.run([sys.executable, "-I", "-S", "-c", code, *words], capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [sys.executable, "-I", "-S", *LEAN_OPTION, "-c", code, *words], capture_output=True, text=True, check=False
+    )
     assert (done.returncode, "Traceback" in done.stderr) == (status, False), done.stderr
 
 
@@ -100,7 +103,7 @@ def test_appctl_starts_without_the_slow_parts_of_the_standard_library() -> None:
     code = f"import sys; sys.path.append({str(ROOT)!r}); {call}; print(*sys.modules)"
     loaded = set(
         subprocess.run(
-            [sys.executable, "-I", "-S", "-c", code], capture_output=True, text=True, check=True
+            [sys.executable, "-I", "-S", *LEAN_OPTION, "-c", code], capture_output=True, text=True, check=True
         ).stdout.split()
     )
     assert "pyovn.runtime.process.pidfile" in loaded and not loaded & {"typing", "dataclasses", "logging", "re", "os"}
@@ -110,7 +113,7 @@ def test_the_cni_plugin_starts_without_the_slow_parts_of_the_standard_library() 
     code = f"import sys; sys.path.append({str(ROOT)!r}); import pyovn.programs.ovn_cni; print(*sys.modules)"
     loaded = set(
         subprocess.run(
-            [sys.executable, "-I", "-S", "-c", code], capture_output=True, text=True, check=True
+            [sys.executable, "-I", "-S", *LEAN_OPTION, "-c", code], capture_output=True, text=True, check=True
         ).stdout.split()
     )
     assert "pyovn.runtime.linux.netlink" in loaded and not loaded & {
@@ -133,7 +136,7 @@ def test_database_commands_start_without_the_slow_parts_of_the_standard_library(
     code += "; pyovn.command_io.ctl_client.limit(100); print(*sys.modules)"
     loaded = set(
         subprocess.run(
-            [sys.executable, "-I", "-S", "-c", code], capture_output=True, text=True, check=True
+            [sys.executable, "-I", "-S", *LEAN_OPTION, "-c", code], capture_output=True, text=True, check=True
         ).stdout.split()
     )
     assert "pyovn.ovsdb.data.text" in loaded and not loaded & {

@@ -1,19 +1,17 @@
-"""Runs a daemon as if it were much older: `python -m tests.growth.daemon PROGRAM ARGUMENT…`.
+"""Runs a daemon as if it were much older. A launcher calls `main` in the place of the daemon's own.
 
 Its bounds are a hundredth of the usual ones, and it freezes its objects after every iteration of the event loop, so
-that every cycle which outlives an iteration would stay for ever. The management command `memory/census` counts its
-objects.
+that every cycle which outlives an iteration would stay for ever.
 """
 
 import gc
+import os
 import sys
-from functools import partial
 from importlib import import_module
 from pkgutil import resolve_name
 
 from pyovn.core.machine import NEVER
 from pyovn.daemons.real import program
-from tests.growth.census import take_census
 
 DIVISOR = 100
 BOUNDS = {
@@ -45,26 +43,14 @@ def shrink_bounds():
             setattr(module, name, type(bound)(bound / DIVISOR))
 
 
-def equip(process):
-    def census(bounded_classes):
-        return process.fork("census", partial(take_census, process, bounded_classes))
-
-    process.commands.register("memory/census", census, usage="[CLASS]...", max_args=program.MANY)
-    process.loop.post(lambda: process.loop.add(Freezer()))
-
-
-def main(name, *arguments):
+def main():
     serve_commands = program._serve_commands
 
-    def serve_more_commands(process):
+    def serve_and_freeze(process):
         serve_commands(process)
-        equip(process)
+        process.loop.post(lambda: process.loop.add(Freezer()))
 
-    program._serve_commands = serve_more_commands
+    program._serve_commands = serve_and_freeze
     shrink_bounds()
-    sys.argv[:] = [name, *arguments]
+    name = os.path.basename(sys.argv[0])
     return resolve_name(f"pyovn.programs.{name.replace('-', '_')}:main")()
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))

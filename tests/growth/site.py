@@ -3,7 +3,6 @@
 import json
 import socket
 import subprocess
-import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -22,11 +21,14 @@ from pyovn.openflow.message import (
 from pyovn.openflow.message_codec import decode, encode
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb, sb, vswitch
+from tests.growth import launchers
+from tests.growth.census import BOUNDED_CLASSES, parse_census
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
 
 SERVERS = {"nb": nb, "sb": sb, "db": vswitch}
 DAEMONS = (*SERVERS, "ovn-northd", "ovs-vswitchd", "ovn-controller")
+PROGRAMS = ("ovsdb-server", "ovn-northd", "ovs-vswitchd", "ovn-controller")
 LASTING_TENANTS = 3
 RECORDS = 2000
 NEW_RECORDS = 200
@@ -34,8 +36,9 @@ NEW_RECORDS = 200
 
 
 class Site:
-    def __init__(self, folder):
+    def __init__(self, folder, launcher):
         self.place = Place(folder)
+        self._programs = launchers.install(launcher, folder / "installation", PROGRAMS, "tests.growth.daemon")
         self._folder = folder
         self._processes = []
         self._first_record = 0
@@ -69,7 +72,7 @@ class Site:
 
     def _start(self, name, program, *arguments):
         files = f"--unixctl={self._folder}/{name}.ctl", f"--log-file={self._folder}/{name}.log"
-        words = [sys.executable, "-m", "tests.growth.daemon", program, "-vconsole:off", *files, *arguments]
+        words = [self._programs / program, "-vconsole:off", *files, *arguments]
         self._processes.append(subprocess.Popen(words, cwd=self._folder, env=self.place.env))
 
     def _run(self, program, text):
@@ -86,8 +89,8 @@ class Site:
         with closing(connect(f"unix:{self._folder}/{socket_name}")) as client:
             return client.call(method, list(parameters), PATIENCE_S)
 
-    def census(self, daemon, bounded_classes):
-        return json.loads(self._call(f"{daemon}.ctl", "memory/census", *bounded_classes))
+    def census(self, daemon):
+        return parse_census(self._call(f"{daemon}.ctl", "memory/census", *BOUNDED_CLASSES))
 
     def add_tenant(self, number):
         """A router with NAT and a load balancer, a switch with an ACL, and a port that sends packets.

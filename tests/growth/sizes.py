@@ -1,19 +1,9 @@
 """Measures the memory that objects keep alive."""
 
-import gc
 import sys
 from types import FunctionType, ModuleType
 
-from msgspec import Struct
-
-
-def referents(thing):
-    """The objects that `thing` refers to, including those that the garbage collector does not look at."""
-    if isinstance(thing, dict):
-        return [*thing, *thing.values()]
-    if isinstance(thing, Struct):
-        return [getattr(thing, name) for name in type(thing).__struct_fields__]
-    return gc.get_referents(thing)
+from pyovn.runtime.process.census import referents
 
 
 def deep_size(roots):

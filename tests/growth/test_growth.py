@@ -1,8 +1,8 @@
 """Real daemons keep nothing of the tenants, names and clients that have gone.
 
-Resident memory would show a small leak only after days. So this test counts objects by their owners (`census.py`), in
-daemons with small bounds (`daemon.py`), whenever the network is back in its first state. `PYOVN_TENANTS` sets the
-number of tenants between two counts.
+Resident memory would show a small leak only after days. So this test counts objects by their owners, with
+`memory/census`, whenever the network is back in its first state. The daemons have small bounds (`daemon.py`), and start
+through each shipped launcher. `PYOVN_TENANTS` sets the number of tenants between two counts.
 """
 
 import os
@@ -10,11 +10,11 @@ from itertools import count, pairwise
 
 import pytest
 
-from tests.growth.census import CACHES
+from pyovn.runtime.process.census import CACHES, GARBAGE
 from tests.growth.site import DAEMONS, LASTING_TENANTS, Site
 from tests.integration.needs import need
 
-pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 TENANTS = int(os.environ.get("PYOVN_TENANTS", "8"))
 ROUNDS = 5
@@ -54,28 +54,25 @@ def live_through_tenant(site, number):
 def complaints_about(censuses):
     """A line for each sign of a leak in the censuses of one daemon."""
     last = censuses[-1]
-    for owner in last["entries"]:
-        entries = [census["entries"].get(owner, 0) for census in censuses]
-        sizes = [census["bytes"].get(owner, 0) for census in censuses]
+    for owner in last.entries:
+        entries = [census.entries[owner] for census in censuses]
+        sizes = [census.bytes[owner] for census in censuses]
+        least_gain = 1 if owner.startswith(GARBAGE) else TENANTS // 4
         if owner in MAX_BYTES:
             if max(sizes) > MAX_BYTES[owner]:
                 yield f"{owner} exceeds its bound: {sizes} bytes"
-        elif all(after - before >= TENANTS // 4 for before, after in pairwise(entries)):
+        elif all(after - before >= least_gain for before, after in pairwise(entries)):
             yield f"{owner} grows: {entries} entries"
         elif all(after - before >= 100 * TENANTS for before, after in pairwise(sizes)):
             yield f"{owner} grows: {sizes} bytes"
-    for kind in last["garbage"]:
-        numbers = [census["garbage"].get(kind, 0) for census in censuses]
-        if all(after > before for before, after in pairwise(numbers)):
-            yield f"frozen cycles hold more {kind}: {numbers}"
-    if last["blocks"] - censuses[1]["blocks"] > MAX_NEW_BLOCKS:
-        yield f"its memory blocks grow: {[census['blocks'] for census in censuses]}"
+    if last.blocks - censuses[1].blocks > MAX_NEW_BLOCKS:
+        yield f"its memory blocks grow: {[census.blocks for census in censuses]}"
 
 
-@pytest.fixture
-def site(own_namespace, tmp_path):
+@pytest.fixture(params=[pytest.param("bundle", marks=pytest.mark.essential), "pip"])
+def site(request, own_namespace, tmp_path):
     need()
-    site = Site(tmp_path)
+    site = Site(tmp_path, request.param)
     try:
         site.start()
         yield site
@@ -90,7 +87,7 @@ def test_daemons_do_not_grow_as_tenants_names_and_clients_come_and_go(site):
         for _ in range(TENANTS):
             live_through_tenant(site, next(numbers))
         for daemon in DAEMONS:
-            censuses[daemon].append(site.census(daemon, MAX_BYTES))
+            censuses[daemon].append(site.census(daemon))
         if finished_rounds < ROUNDS:
             continue
         complaints = [f"{daemon}: {line}" for daemon in DAEMONS for line in complaints_about(censuses[daemon])]

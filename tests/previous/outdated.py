@@ -47,14 +47,21 @@ _READ_ONLY_LOCK = Edit(
     "((), ANYBODY, True,",
     "A wrong result: a client of a read-only remote got a lock, which upstream refuses.",
 )
+_LEAN = Edit(
+    "cli/test_launchers.py",
+    '"-I", "-S", "-c"',
+    '"-I", "-S", "-X", "pyovn_lean", "-c"',
+    "Internals: it imitates the launcher of short commands, which now passes one more option.",
+)
 
 EDITS = {
-    "26.3.11": (_READ_ONLY_LOCK,),
+    "26.3.11": (_READ_ONLY_LOCK, _LEAN),
     "26.3.10": (
         *_PING_TIMES,
         _RUN_ON,
         _READ_ONLY_LOCK,
         _MOVED_CLIENT,
+        _LEAN,
         _STORES_WITHOUT_SCHEMA,
         _NEW_PROMPT_COMMANDS,
         Edit(
@@ -71,6 +78,7 @@ EDITS = {
         _RUN_ON,
         _READ_ONLY_LOCK,
         _MOVED_CLIENT,
+        _LEAN,
         _STORES_WITHOUT_SCHEMA,
         _NEW_PROMPT_COMMANDS,
         Edit("ovsdb/test_crowd.py", "server import DOWNLOAD_S", "scheduler import DOWNLOAD_S", _TUNING),

@@ -11,16 +11,20 @@ import socket
 import struct
 import subprocess
 import sys
+import tomllib
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from pyovn.command_io.appctl import AppctlError, socket_of
 from pyovn.command_io.blocking import ConnectError, connect
+from pyovn.core.role import LEAN_OPTION
 from tests.leftovers import Processes
 from tests.waiting import PATIENCE_S
 
 FOLDERS = [str(Path(__file__).parents[2]), *site.getsitepackages()]
+PIP_SCRIPTS = tomllib.loads(Path(FOLDERS[0], "pyproject.toml").read_text())["project"]["scripts"]
+"""The programs that start as daemons. The others have the launcher of short commands."""
 
 MAINS = {
     "ovsdb-server": "pyovn.programs.ovsdb_server:main",
@@ -117,8 +121,9 @@ class Place:
 def command(name: str) -> list[str]:
     """The argv prefix that runs one of pyovn's programs from the source tree.
 
-    Like the launchers, it skips `site` to start faster.
+    It states the same role as the program's launcher.
     """
     module, _, main = MAINS[name].partition(":")
     code = f"import sys; sys.path += {FOLDERS}; from {module} import {main}; sys.argv[0] = {name!r}; sys.exit({main}())"
-    return [sys.executable, "-S", "-c", code]
+    role = () if name in PIP_SCRIPTS else LEAN_OPTION
+    return [sys.executable, "-S", *role, "-c", code]

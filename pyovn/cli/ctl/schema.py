@@ -43,7 +43,7 @@ class Table:
         return found
 
     def _declared(self, name: str) -> Column:
-        from pyovn.cli.packages import reach_packages
+        from pyovn.core.role import reach_packages
 
         reach_packages()
         from pyovn.schemas import declared_schema

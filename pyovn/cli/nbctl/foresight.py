@@ -11,9 +11,9 @@ import pyovn
 from pyovn.cli import operations as ops
 from pyovn.cli.client import ServerError
 from pyovn.cli.ctl.program import Foresight
-from pyovn.cli.packages import reach_packages
 from pyovn.cli.selections import select
 from pyovn.core.json_values import text_of, value_of
+from pyovn.core.role import reach_packages
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -39,7 +39,7 @@ def problems(nb: Rows, *, json: bool = False, fail_on_error: bool = False) -> st
     Errors come first, and a finding that many rows have is printed once. `--json` prints an entry for each row. With
     `--fail-on-error`, the exit status is 1 if there is an error. Warnings, such as those for unused rows, do not count.
     """
-    from pyovn.cli.packages import reach_packages
+    from pyovn.core.role import reach_packages
 
     reach_packages()
     from pyovn.cli.copies import selected, whole_tables

@@ -27,7 +27,7 @@ class ShownNames:
         """
         if table not in TABLES or self._db.find(table, "name", name):
             return None
-        from pyovn.cli.packages import reach_packages
+        from pyovn.core.role import reach_packages
 
         reach_packages()
         from pyovn.cli.why.servers import fetch_through

@@ -8,13 +8,13 @@ imports it only when it must. `reach_packages` first makes the libraries importa
 from __future__ import annotations
 
 from pyovn.cli.client import CommandError, Unreachable
-from pyovn.cli.packages import reach_packages
 from pyovn.cli.why.early_verdict import EarlyVerdict
 from pyovn.cli.why.host_access import HostAccess
 from pyovn.cli.why.invocation import NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, YES, QuestionRun, is_file
 from pyovn.cli.why.local_host import LocalHost
 from pyovn.cli.why.reply import Reply
 from pyovn.core.json_values import text_of
+from pyovn.core.role import reach_packages
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -8,13 +8,13 @@ from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreac
 from pyovn.cli.ctl.grammar import MAX_TIMEOUT_S, TLS
 from pyovn.cli.ctl.program import takes
 from pyovn.cli.getopt import SHORT, getopt
-from pyovn.cli.packages import reach_packages
 from pyovn.cli.tls_variable import tls_words
 from pyovn.cli.why.host_access import HostAccess
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
+from pyovn.core.role import reach_packages
 from pyovn.diagnostics.model.network.errors import Unclear
 
 TYPE_CHECKING = False

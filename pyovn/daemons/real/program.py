@@ -25,7 +25,7 @@ from pyovn.cli.version import version_text
 from pyovn.core.budget import Budget
 from pyovn.core.loop import Task
 from pyovn.core.machine import Machine
-from pyovn.core.management import Later
+from pyovn.core.management import CommandError, Later
 from pyovn.core.paths import Paths, in_folder, ovs_paths, paths_of
 from pyovn.core.remote import OVSDB_PORT, RemoteError
 from pyovn.core.stopwatch import Stopwatch
@@ -394,6 +394,7 @@ def _serve_commands(process: Process) -> None:
     register("set-options", lambda _: "", max_args=2, usage="[--format text|json]")
     offer_log_commands(process.commands, process.log, process.loop.post)
     register("memory/show", lambda _: _memory())
+    register("memory/census", lambda classes: _census(process, classes), usage="[CLASS]...", max_args=MANY)
     offer_coverage(process.commands, process.loop)
     file = socket_file(process.paths.rundir, process.name, process.options.last("unixctl", ""))
     if file:
@@ -424,6 +425,18 @@ def _memory() -> str:
     with open("/proc/self/status", encoding="utf-8", errors="replace") as file:
         status = dict(line.partition(":")[::2] for line in file)
     return f"resident-KB:{status['VmRSS'].split()[0]} peak-resident-KB:{status['VmHWM'].split()[0]}"
+
+
+def _census(process: Process, classes: list[str]) -> Later:
+    def count() -> str:
+        from pyovn.runtime.process.census import take_census
+
+        return take_census(process, classes)
+
+    later = process.fork(f"{process.name}: census", count)
+    if later is None:
+        raise CommandError("cannot start a process for the census")
+    return later
 
 
 HELP_AT = 30

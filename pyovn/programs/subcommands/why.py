@@ -7,7 +7,6 @@ import os
 import sys
 
 from pyovn.cli.client import CommandError
-from pyovn.cli.packages import reach_packages
 from pyovn.cli.why.host_access import HostAccess
 from pyovn.cli.why.invocation import QuestionRun
 from pyovn.command_io import blocking, compiler
@@ -15,6 +14,7 @@ from pyovn.command_io.ctl import connect, read_file
 from pyovn.command_io.ctl_client import time_of_day
 from pyovn.command_io.lab_shell import is_directed_to_lab, refusal_in_lab
 from pyovn.core.printable import printable
+from pyovn.core.role import reach_packages
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -1,7 +1,7 @@
 """The link process, which runs BFD and LACP for ovs-vswitchd. `link_worker.py` starts it, and explains the design.
 
-It needs no privileges, because it is given its sockets. It runs without `site`, so it can import only the standard
-library and pyovn.
+It needs no privileges, because it is given its sockets. It is lean (`core/role.py`) to save memory, so it can import
+only the standard library and pyovn.
 """
 
 from __future__ import annotations

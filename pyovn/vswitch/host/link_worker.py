@@ -29,6 +29,7 @@ import pyovn
 from pyovn.core.budget import Steps
 from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
+from pyovn.core.role import LEAN_OPTION
 from pyovn.packet.flow import empty_flow
 from pyovn.runtime.io.worker import Chore, Worker, in_worker
 from pyovn.runtime.process.child_channel import ChildChannel
@@ -374,7 +375,7 @@ def _spawn() -> tuple[subprocess.Popen[bytes], ChildChannel]:
     ours, theirs = socket.socketpair()
     with ours, theirs, open("/proc/self/stat", "rb") as stat:
         descriptors = theirs.fileno(), stat.fileno()
-        command = [sys.executable, "-I", "-S", "-c", _PROGRAM, packages, *map(str, descriptors)]
+        command = [sys.executable, "-I", "-S", *LEAN_OPTION, "-c", _PROGRAM, packages, *map(str, descriptors)]
         # Do not share standard error: it may still be a pipe whose reader waits for `--detach` to close it.
         nothing = subprocess.DEVNULL
         process = subprocess.Popen(command, stdin=nothing, stdout=nothing, stderr=nothing, pass_fds=descriptors)
