@@ -12,7 +12,7 @@ from pyovn.packet import bfd
 from pyovn.runtime.process.child_channel import ChildChannel
 from pyovn.vswitch.lacp.aggregator import LacpConfig, LinkConfig
 from pyovn.vswitch.model.bfd_monitor import Config
-from pyovn.vswitch.model.link_sessions import LinkSessions, Received, SetBfd, SetLacp
+from pyovn.vswitch.model.link_sessions import EndBfd, LinkSessions, Received, SetBfd, SetLacp
 
 
 def end(number):
@@ -121,3 +121,13 @@ def test_frames_may_wait_only_with_many_sessions_and_for_a_small_share_of_an_int
     for number in range(count):
         sessions.receive(SetBfd(f"t{number}", 1, Config(min_rx_us=min_rx_us), 1, "", None, 0), 0.0)
     assert sessions.slack_s() == pytest.approx(expected_s)
+
+
+def test_ended_sessions_leave_no_timers_while_another_process_runs_the_others():
+    sessions = end(1)
+    for number in range(100):
+        sessions.receive(SetBfd(f"tunnel{number}", 1, Config(), 1, "", None, 0), number)
+        sessions.receive(EndBfd(f"tunnel{number}"), number)
+    assert len(sessions._queue) <= 2
+    sessions.tick(100.0)
+    assert "eth0" in dict(sessions.take())

@@ -92,7 +92,8 @@ class Channel:
         """The reply to one request, empty if it has none; raises `OSError`."""
         reply = self.send([(family, flags, body)]).get(0, b"")
         if isinstance(reply, OSError):
-            raise reply
+            # Raise a copy, because the variable would make a cycle through the error's traceback.
+            raise OSError(*reply.args)
         return reply
 
     def send(self, requests: Sequence[Request]) -> dict[int, bytes | OSError]:

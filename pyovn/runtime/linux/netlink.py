@@ -92,8 +92,12 @@ def message(kind: int, flags: int, number: int, body: bytes) -> bytes:
 
 def error_in(body: bytes) -> OSError | None:
     """The error that the last message of a reply reports, if any."""
-    (error,) = struct.unpack_from("=i", body) if len(body) >= 4 else (0,)
-    return OSError(-error, os.strerror(-error)) if error else None
+    code = _error_code(body)
+    return OSError(code, os.strerror(code)) if code else None
+
+
+def _error_code(body: bytes) -> int:
+    return -int(struct.unpack_from("=i", body)[0]) if len(body) >= 4 else 0
 
 
 def replies_in(data: bytes, number: int) -> tuple[list[Reply], bool]:
@@ -106,8 +110,9 @@ def replies_in(data: bytes, number: int) -> tuple[list[Reply], bool]:
         if own_number != number:
             continue
         if reply.kind in (ERROR, DONE):
-            if error := error_in(reply.body):
-                raise error
+            # A variable with the error would make a cycle through its traceback, which a daemon may never free.
+            if code := _error_code(reply.body):
+                raise OSError(code, os.strerror(code))
             return replies, True
         replies.append(reply)
     return replies, False

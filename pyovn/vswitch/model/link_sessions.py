@@ -142,6 +142,7 @@ class LinkSessions:
                     index.pop(name, None)
                 self._summaries.pop(name, None)
                 self._overdue_bfd.discard(name)
+                self._prune_queue()
             case SetLacp(key):
                 bond = self.lacp.get(key) or BondSession(message, Aggregator(message.config))
                 bond.settings = message
@@ -305,6 +306,13 @@ class LinkSessions:
         if at < self._deadlines.get(name, NEVER):
             self._deadlines[name] = at
             heappush(self._queue, (at, name))
+
+    def _prune_queue(self) -> None:
+        """Drop the invalid entries once they are the majority. No `tick` does that while another process runs the
+        sessions.
+        """
+        if len(self._queue) > 2 * len(self._deadlines):
+            self._queue = sorted((at, name) for name, at in self._deadlines.items())
 
     def _run_lacp(self, now: float) -> None:
         self._lacp_at = NEVER
