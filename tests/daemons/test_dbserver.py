@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import resource
+import tracemalloc
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from pyovn.core.remote import parse_remote
+from pyovn.daemons import dbserver
 from pyovn.daemons.dbserver import DatabaseServer
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import EVERY, Insert, Named, Update
@@ -89,6 +91,40 @@ def test_compacting_makes_a_file_small_and_keeps_the_rows(server: DatabaseServer
     assert list(json.loads(lines[3])["Logical_Switch"].values()) == [
         {"name": "a", "external_ids": ["map", [["n", "99"]]]}
     ]
+
+
+def test_file_is_compacted_although_its_server_restarts_before_the_file_has_doubled(server, tmp_path, monkeypatch):
+    monkeypatch.setattr(dbserver, "COMPACT_SIZE", 100_000)
+    file = tmp_path / "nb.db"
+    server.databases()["OVN_Northbound"].transact([Insert(nb.LogicalSwitch, {"name": "a"})])
+    for month in range(20):
+        server.remove("OVN_Northbound")
+        server.add_file(str(file))
+        for number in range(10):
+            name = f"{month}-{number}".ljust(2000, "x")
+            server.databases()["OVN_Northbound"].transact([Update(nb.LogicalSwitch, EVERY, {"name": name})])
+        now = server.due()
+        while server.due() <= now:
+            server.turn(now)
+        assert file.stat().st_size <= dbserver.COMPACT_SIZE
+
+
+def test_opening_a_file_needs_memory_for_its_rows_and_not_for_its_log(server, tmp_path):
+    file = tmp_path / "nb.db"
+    database = server.databases()["OVN_Northbound"]
+    database.transact([Insert(nb.LogicalSwitch, {"name": "a"})])
+    for number in range(1000):
+        database.transact([Update(nb.LogicalSwitch, EVERY, {"name": str(number).ljust(10_000, "x")})])
+    server.remove("OVN_Northbound")
+    with file.open("ab") as torn:
+        torn.write(b"OVSDB JSON 12")
+    tracemalloc.start()
+    try:
+        server.add_file(str(file))
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert peak < file.stat().st_size / 4
 
 
 def test_removing_a_remote_closes_its_sessions(server: DatabaseServer, tmp_path: Path) -> None:

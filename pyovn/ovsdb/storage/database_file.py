@@ -7,9 +7,10 @@ Open vSwitch has done since 2.15.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Generator, Iterator, Mapping
+import io
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, BinaryIO, NamedTuple
 
 import msgspec
 
@@ -23,7 +24,7 @@ from pyovn.ovsdb.engine.insertions import checking_reader
 from pyovn.ovsdb.engine.tabledata import TableData
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.row import Table, make, tables_for
-from pyovn.ovsdb.storage.log import Contents, File, Log, Storage, Total, decode, encode, records
+from pyovn.ovsdb.storage.log import Contents, File, Log, Reader, Storage, Total, decode, encode, records
 from pyovn.ovsdb.storage.record import pieces_of_file, record_of, row_from_json, snapshot, snapshot_pieces
 
 Classes = Mapping[str, type[Table]]
@@ -62,15 +63,18 @@ class DatabaseFile:
         self.path = world.storage.real_path(path)
         self._world = world
         self._unlock = unlock
-        self.database, contents = load(world, path)
-        self.warning = contents.warning
         try:
-            self.log = Log(world.storage.open(path), path, contents.end)
+            with _stream_of(world.storage, path) as stream:
+                loaded = _load(world, stream, path)
+            self.log = Log(world.storage.open(path), path, loaded.end)
         except OSError as error:
             raise io_error(path, "open failed", error) from None
-        if contents.warning:
+        self.database = loaded.database
+        self.warning = loaded.warning
+        if loaded.warning:
             self.log.cut()
-        self.compacted_size = contents.end
+        self.compacted_size = loaded.snapshot_end
+        """The size of the file after its last compaction, even if another process did that."""
         self._late: list[bytes] = []
         """The records that were committed during the compaction in progress."""
         self._compaction: Generator[None, None, None] | None = None
@@ -189,22 +193,66 @@ def create_file(world: World, path: str, schema: DatabaseSchema) -> None:
 
 def load(world: World, path: str) -> tuple[Database, Contents]:
     """Load the database in a file read-only: the file is not locked, and commits are not written to it."""
+    found: list[dict[str, Any]] = []
+    loaded = _load(world, io.BytesIO(_read(world.storage, path)), path, found.append)
+    return loaded.database, Contents(found, loaded.end, loaded.last, loaded.warning)
+
+
+class _Loaded(NamedTuple):
+    """A database, and the facts of `Contents` about its file."""
+
+    database: Database
+    end: int
+    last: int
+    warning: str | None
+    snapshot_end: int
+    """The end of the second record. In a file that has been compacted, that is the snapshot."""
+
+
+def _stream_of(storage: Storage, path: str) -> BinaryIO:
+    """Open a file for reading, with the storage's method `stream` if it has one."""
+    stream: Callable[[str], BinaryIO] | None = getattr(storage, "stream", None)
+    return stream(path) if stream else io.BytesIO(storage.read(path))
+
+
+def _load(
+    world: World, stream: BinaryIO, path: str, keep: Callable[[dict[str, Any]], object] = lambda record: None
+) -> _Loaded:
+    """Replay each record as soon as it is read, and pass it to `keep`."""
+    reader = Reader(stream, path, msgspec.Raw)
+    found = reader.read()
+    schema = next(found, None)
+    if schema is None:
+        raise OvsdbError("ovsdb error", f"{path}: the file has no schema record")
+    keep(schema)
+    database = empty_database(Contents([schema], reader.end, 0), path, world.classes, world.new_uuid)
+    snapshot_end = reader.end
+    dropped = ""
+
+    def transactions() -> Iterator[dict[str, Any]]:
+        nonlocal snapshot_end, dropped
+        for record in found:
+            # Drop the last record if it names an unknown table. No server can have acknowledged such a commit.
+            if reader.is_at_end and (problem := _unknown_table_in(record, database)):
+                dropped = f"{path}: {problem}; dropping the last record, at offset {reader.last}"
+                return
+            if reader.count == 2:
+                snapshot_end = reader.end
+            keep(record)
+            yield record
+
     with gc_paused():
-        contents = read_file(world.storage, path, members=msgspec.Raw)
-        database = empty_database(contents, path, world.classes, world.new_uuid)
-        contents = _without_unknown_table(contents, database, path)
-        return _filled(database, contents, path), contents
+        database.fill(replayed(database, transactions(), path))
+    if dropped:
+        return _Loaded(database, reader.last, reader.last, dropped, snapshot_end)
+    return _Loaded(database, reader.end, reader.last, reader.warning, snapshot_end)
 
 
-def _without_unknown_table(contents: Contents, database: Database, path: str) -> Contents:
-    """Drop the last record if it names an unknown table. No server can have acknowledged such a commit."""
-    last = contents.records[-1]
-    alien = next((name for name in last if not name.startswith("_") and name not in database.tables), None)
-    if len(contents.records) == 1 or alien is None or contents.warning:
-        return contents
-    error = OvsdbError("unknown table", f"No table named {alien}.", syntax=msgspec.json.encode(last).decode())
-    warning = f"{path}: {error}; dropping the last record, at offset {contents.last}"
-    return Contents(contents.records[:-1], contents.last, contents.last, warning)
+def _unknown_table_in(record: dict[str, Any], database: Database) -> OvsdbError | None:
+    for name in record:
+        if not name.startswith("_") and name not in database.tables:
+            return OvsdbError("unknown table", f"No table named {name}.", syntax=msgspec.json.encode(record).decode())
+    return None
 
 
 def read_file(storage: Storage, path: str, *, members: type = object) -> Contents:
@@ -317,7 +365,7 @@ def _decoded(record: dict[str, msgspec.Raw], path: str) -> dict[str, Any]:
         raise OvsdbError("syntax error", f"{path}: the schema: {error}") from None
 
 
-def replayed(database: Database, found: list[dict[str, msgspec.Raw]], path: str) -> dict[str, dict[str, Table]]:
+def replayed(database: Database, found: Iterable[dict[str, msgspec.Raw]], path: str) -> dict[str, dict[str, Table]]:
     """The rows after replaying all records; members are decoded row by row."""
     rows: dict[str, dict[str, Table]] = {name: {} for name in database.tables}
     version = database.new_uuid()

@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import io
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Any, BinaryIO, Protocol
 
 import msgspec
 
@@ -27,6 +28,8 @@ CLUSTER_MAGIC = b"OVSDB CLUSTER "
 HEADER = re.compile(rb"OVSDB (?:JSON|CLUSTER) (?P<length>[0-9]{1,19}) (?P<sha1>[0-9a-f]{40})\n")
 SMALLEST_RECORD = len(MAGIC) + len("3 ") + 40 + len("\n{}\n")
 """The minimum length of a record in bytes. A shorter tail of a file cannot be a complete record."""
+MAX_HEADER = 100
+"""No header line is longer."""
 
 CUT_HEADER = re.compile(rb"OVSDB (?:JSON|CLUSTER) [0-9]{0,19}( [0-9a-f]{0,40})?\Z")
 ZEROS = re.compile(rb"\0+")
@@ -58,7 +61,11 @@ class File(Protocol):
 
 
 class Storage(Protocol):
-    """The file system operations that a database needs; every method may raise `OSError`."""
+    """The file system operations that a database needs; every method may raise `OSError`.
+
+    A storage may also have `stream(path)`, which returns a seekable binary file. A server then opens a database without
+    holding its whole file in memory.
+    """
 
     def real_path(self, path: str) -> str:
         """The path with symbolic links resolved."""
@@ -127,31 +134,62 @@ def decode(data: bytes, name: str, *, members: type = object) -> Contents:
 
     With `members=msgspec.Raw` the members of each record stay encoded, which needs a fraction of the memory.
     """
-    parsed = []
-    last = 0
-    offset = 0
-    damage = None
-    try:
-        for record, end in records(data, name, members):
-            parsed.append(record)
-            last = offset
-            offset = end
-    except OvsdbError as error:
+    reader = Reader(io.BytesIO(data), name, members)
+    parsed = list(reader.read())
+    return Contents(parsed, reader.end, reader.last, reader.warning)
+
+
+class Reader:
+    """Reads a file's records one at a time, so that it needs memory only for the largest.
+
+    `last`, `end` and `warning` are those of `Contents`, for the records that have been read.
+    """
+
+    def __init__(self, stream: BinaryIO, name: str, members: type) -> None:
+        self._stream = stream
+        self._name = name
+        self._members = members
+        self.count = 0
+        self.last = 0
+        self.end = 0
+        self.warning: str | None = None
+        self._size = stream.seek(0, io.SEEK_END)
+
+    @property
+    def is_at_end(self) -> bool:
+        """Whether no byte follows the record that was read last."""
+        return self.end == self._size
+
+    def read(self) -> Iterator[dict[str, Any]]:
+        """Yield the complete records. Raises `OvsdbError` for damage."""
+        self._stream.seek(0)
+        check_kind(self._stream.read(len(CLUSTER_MAGIC)), self._name)
+        damage: OvsdbError | None = None
+        try:
+            for body, end in _bodies(self._stream, self._name):
+                record = _json(body, end - len(body), self._name, self._members)
+                self.count += 1
+                self.last = self.end
+                self.end = end
+                yield record
+        except OvsdbError as error:
+            damage = error
+        self._judge_tail(damage)
+
+    def _judge_tail(self, damage: OvsdbError | None) -> None:
+        """Raise an error for the bytes after the last complete record, or drop them with a warning."""
+        self._stream.seek(self.end)
+        tail = self._stream.read()
         # Tolerate a damaged tail that is stale blocks or is shorter than the shortest record: it cannot be a commit
         # that a client saw succeed.
-        if offset == 0 or (len(data) - offset >= SMALLEST_RECORD and not _is_stale(data[offset:])):
-            raise
-        damage = error
-
-    if len(parsed) == 1 and SNAPSHOT.match(data, offset):
-        raise OvsdbError(
-            "ovsdb error", f"{name}: the file is cut off: the snapshot record at offset {offset} is incomplete"
-        )
-    warning = None
-    if offset < len(data):
-        reason = str(damage or f"{name}: the last record, at offset {offset}, was cut short")
-        warning = f"{reason}; dropping its {len(data) - offset} bytes"
-    return Contents(parsed, offset, last, warning)
+        if damage is not None and (self.count == 0 or (len(tail) >= SMALLEST_RECORD and not _is_stale(tail))):
+            raise damage
+        if self.count == 1 and SNAPSHOT.match(tail):
+            problem = f"the file is cut off: the snapshot record at offset {self.end} is incomplete"
+            raise OvsdbError("ovsdb error", f"{self._name}: {problem}")
+        if tail:
+            reason = str(damage or f"{self._name}: the last record, at offset {self.end}, was cut short")
+            self.warning = f"{reason}; dropping its {len(tail)} bytes"
 
 
 def records(
@@ -160,7 +198,7 @@ def records(
     """Yield each complete record with its end offset. Raises `OvsdbError` at a damaged record."""
     if magic == MAGIC:
         check_kind(data, name)
-    for body, end in _bodies(data, name):
+    for body, end in _bodies(io.BytesIO(data), name):
         yield _json(body, end - len(body), name, members), end
 
 
@@ -172,47 +210,51 @@ def check_kind(data: bytes, name: str) -> None:
         raise OvsdbError("ovsdb error", f"{name}: unexpected file format")
 
 
-def _bodies(data: bytes, name: str) -> Iterator[tuple[bytes, int]]:
+def _bodies(stream: BinaryIO, name: str) -> Iterator[tuple[bytes, int]]:
     """The JSON of each whole record and its end; stops at a torn tail."""
-    offset = 0
-    while offset < len(data):
+    size = stream.seek(0, io.SEEK_END)
+    offset = stream.seek(0)
+    while offset < size:
         try:
-            body, offset = _body_at(data, offset, name)
+            body, offset = _next_body(stream, offset, size, name)
         except OvsdbError:
-            if _is_torn(data, offset):
+            stream.seek(offset)
+            if _is_torn(stream.read(), offset):
                 return
             raise
         yield body, offset
 
 
-def _body_at(data: bytes, offset: int, name: str) -> tuple[bytes, int]:
-    header = HEADER.match(data, offset)
+def _next_body(stream: BinaryIO, offset: int, size: int, name: str) -> tuple[bytes, int]:
+    """Read the record at `offset`, where the stream is. `size` is that of the whole file."""
+    line = stream.readline(MAX_HEADER)
+    header = HEADER.match(line)
     if header is None:
-        line = data[offset : offset + 100].split(b"\n", 1)[0].replace(b"\0", b"\\0").decode("utf-8", "replace")
-        raise OvsdbError("syntax error", f'{name}: parse error at offset {offset} in header line "{line}"')
-    start = header.end()
+        shown = line.removesuffix(b"\n").replace(b"\0", b"\\0").decode("utf-8", "replace")
+        raise OvsdbError("syntax error", f'{name}: parse error at offset {offset} in header line "{shown}"')
+    start = offset + len(line)
     length = int(header["length"])
-    body = data[start : start + length]
+    body = stream.read(min(length, size - start))
     _check_body(body, length, header["sha1"].decode(), f"{name}: {length} bytes starting at offset {start}")
     return body, start + length
 
 
-def _is_torn(data: bytes, offset: int) -> bool:
-    """Whether the bytes from `offset` on can be a torn write.
+def _is_torn(tail: bytes, offset: int) -> bool:
+    """Whether the rest of a file, which begins at `offset`, can be a torn write.
 
     That is the beginning of a record, perhaps zeros up to the end of the file or of a sector, and no whole record
     after them.
     """
-    hole = ZEROS.search(data, offset)
+    hole = ZEROS.search(tail)
     if hole is None:
-        return _is_cut(data[offset:])
-    if not _is_cut(data[offset : hole.start()]):
+        return _is_cut(tail)
+    if not _is_cut(tail[: hole.start()]):
         return False
-    if hole.end() < len(data) and hole.end() % SECTOR:
+    if hole.end() < len(tail) and (offset + hole.end()) % SECTOR:
         return False
 
-    for header in HEADER.finditer(data, hole.end()):
-        body = data[header.end() : header.end() + int(header["length"])]
+    for header in HEADER.finditer(tail, hole.end()):
+        body = tail[header.end() : header.end() + int(header["length"])]
         if hashlib.sha1(body).hexdigest().encode() == header["sha1"]:
             return False
     return True

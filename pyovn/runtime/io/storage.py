@@ -14,6 +14,7 @@ import random
 import time
 import zlib
 from collections.abc import Callable
+from typing import BinaryIO
 
 from pyovn.core.paths import lock_file_of
 from pyovn.ovsdb.storage.database_file import FindClasses, World
@@ -124,6 +125,10 @@ class Disk:
                 return head + file.read()
             file.seek(-len(head), os.SEEK_CUR)
             return file.read()
+
+    def stream(self, path: str) -> BinaryIO:
+        """Open a file for reading it piece by piece."""
+        return open(path, "rb")
 
     def open(self, path: str) -> DiskFile:
         """Open an existing file for appending."""
