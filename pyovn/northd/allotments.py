@@ -23,7 +23,7 @@ from pyovn.northd.key_positions import (
     retired_key,
     stored_position,
 )
-from pyovn.northd.keys import MAX_DATAPATH_KEY, START, Keys, Position
+from pyovn.northd.keys import MAX_DATAPATH_KEY, START, DatapathKeys, Keys, Position
 from pyovn.northd.router import route_tables, routing_numbers
 from pyovn.northd.southbound.acl_ids import ACL_IDS, MAX_ID
 from pyovn.northd.southbound.bfd import FIRST_PORT, LAST_PORT, SESSION_PORTS, session_of
@@ -125,13 +125,13 @@ class Stored:
         self._in_flows.clear()
 
 
-def _kinds(stored: Stored) -> tuple[Kind, ...]:
+def _kinds(stored: Stored, datapath_keys: DatapathKeys) -> tuple[Kind, ...]:
     """All kinds of numbers, in order of assignment.
 
     The requests of a kind may depend on the numbers of earlier kinds.
     """
     return (
-        Kind(DatapathKey, DATAPATH_KEYS, Keys(stored.datapath_key, "datapath tunnel ids", lowest=True), max_tunnel_id),
+        Kind(DatapathKey, DATAPATH_KEYS, datapath_keys, max_tunnel_id),
         Kind(allotted.PortKey, PORT_KEYS, Keys(stored.port_key, "port tunnel ids"), max_port_key),
         Kind(allotted.ContainerTag, TAGS, Keys(lambda request: request.held, "VLAN tags", lowest=True), MAX_TAG),
         Kind(allotted.Queue, QUEUES, Keys(stored.queue, "queues", lowest=True), MAX_QUEUE),
@@ -168,10 +168,9 @@ class Allotments:
     def __init__(self, db: Engine, reconciler: Reconciler, flows: Iterable[sb.LogicalFlow]) -> None:
         self._db = db
         self._stored = Stored(db, reconciler, flows)
-        self._kinds = _kinds(self._stored)
-        self._datapath_keys, self._port_keys = (
-            kind.keys for kind in self._kinds if kind.row in (DatapathKey, allotted.PortKey)
-        )
+        self._datapath_keys = DatapathKeys(self._stored.datapath_key)
+        self._kinds = _kinds(self._stored, self._datapath_keys)
+        self._port_keys = next(kind.keys for kind in self._kinds if kind.row is allotted.PortKey)
         self._gone_datapaths: set[str] = set()
         self._addresses = ipam.Allotter()
         self._is_new = True
@@ -234,6 +233,9 @@ class Allotments:
             stored_position(db, DATAPATHS) or START, Position(0, retired_key(db))
         )
         self._datapath_keys.touched[DATAPATHS] = None
+        # These keys stop resting when their owners claim them, unless the owners were deleted meanwhile.
+        for key in sorted(bound[DATAPATHS] - self._datapath_keys.taken(DATAPATHS)):
+            self._datapath_keys.rest(key)
         datapaths = db.items(DATAPATH_KEYS)
         self._follow_datapaths(datapaths, set())
         requested = {

@@ -8,10 +8,17 @@ from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fault, row_fault
 from pyovn.catalogue.fix import Blank, nbctl
+from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY
 from pyovn.northd.southbound.datapaths import ROUTER, KeyRequest
 
 MAX_DATAPATH_KEY = (1 << 24) - 1
 """The highest datapath key that fits in a tunnel header."""
+HOST_TABLES = frozenset((252, 253, 254, 255))
+"""The numbers of Linux's own routing tables. With dynamic routing, a router's key is the number of its table."""
+REST = 500
+"""The key of a deleted datapath rests until this many new keys have been assigned."""
+SPARE = 100
+"""The cycle of datapath keys always has about this many usable ones, so that a search is short."""
 
 
 class Position(NamedTuple):
@@ -34,7 +41,7 @@ class Scope:
         self.last = 0
         """A cache of the highest key in use; 0 if it is not known."""
         self.gapless = 0
-        """All keys from 1 to this one are taken, so a search for the lowest free key can start above it."""
+        """All keys from 1 to this one are taken or avoided, so a search for the lowest free key can start above it."""
 
 
 class Keys:
@@ -128,7 +135,7 @@ class Keys:
                 waiting.append(holder)
             yield request, self._give(request, key)
         for request in sorted(waiting, key=_age):
-            free = self._next_in_cycle(request) if self.cycles else self._next_free(request)
+            free = self._new_key(request)
             if free is None:
                 fact = f"all {self._kind} exhausted: {highest} are taken"
                 self.problems[request.scope, request.owner] = row_fault("Tunnel key", request.owner, fact)
@@ -246,6 +253,11 @@ class Keys:
         if not request.fleeting:
             self._freed.setdefault(request.scope, {})[request.owner] = key
 
+    def _new_key(self, request: KeyRequest) -> int | None:
+        if self.cycles:
+            return self._next_in_cycle(request, min(self.wrap_at, self.highest))
+        return self._next_free(request)
+
     def _next_free(self, request: KeyRequest) -> int | None:
         scope = self._scope(request)
         # A recently freed key may be reassigned only to its former owner.
@@ -263,16 +275,70 @@ class Keys:
             (key for key in candidates if key not in scope.taken and not (self._patient and key in freed)), None
         )
 
-    def _next_in_cycle(self, request: KeyRequest) -> int | None:
+    def _next_in_cycle(self, request: KeyRequest, end: int) -> int | None:
+        """The next key in a cycle from 1 to `end` that is free and not avoided, or else the lowest free key."""
         taken = self._scope(request).taken
         laps, last = self.positions.get(request.scope, START)
-        end = min(self.wrap_at, self.highest)
         self.touched[request.scope] = None
         for key in chain(range(last + 1, end + 1), range(1, min(last, end) + 1)):
-            if key not in taken:
+            if key not in taken and not self._is_avoided(key):
                 self.positions[request.scope] = Position(laps + (key <= last), key)
                 return key
-        return next((key for key in range(end + 1, self.highest + 1) if key not in taken), None)
+        return next((key for key in range(1, self.highest + 1) if key not in taken), None)
+
+    def _is_avoided(self, key: int) -> bool:
+        return False
+
+
+class DatapathKeys(Keys):
+    """Assigns the keys of switches and routers, which stay small however many of these have come and gone.
+
+    The cycle ends at the highest key that VXLAN can carry, so that a host with VXLAN can join later. It is longer only
+    while the network needs more keys. In so short a cycle, the next key may just have been freed, so freed keys rest.
+    """
+
+    def __init__(self, known: Callable[[KeyRequest], int | None]) -> None:
+        super().__init__(known, "datapath tunnel ids", lowest=True)
+        self._assigned = 0
+        self._resting: dict[int, int] = {}
+        """For each resting key, the value of `_assigned` at which its rest ends. The earliest is first."""
+
+    def rest(self, key: int) -> None:
+        """Avoid a key for a while, because a lagging chassis may still use it."""
+        self._resting.pop(key, None)
+        self._resting[key] = self._assigned + REST
+
+    def _give(self, request: KeyRequest, key: int) -> int:
+        self._resting.pop(key, None)
+        return super()._give(request, key)
+
+    def _reset(self, request: KeyRequest) -> None:
+        if self.cycles and request.owner in self._keys:
+            self.rest(self._keys[request.owner])
+        super()._reset(request)
+
+    def _new_key(self, request: KeyRequest) -> int | None:
+        scope = self._scope(request)
+        if not self.cycles:
+            while scope.gapless + 1 in scope.taken or scope.gapless + 1 in HOST_TABLES:
+                scope.gapless += 1
+            return self._next_free(request)
+        self._wake_rested()
+        self._assigned += 1
+        needed = len(scope.taken) + len(self._resting) + SPARE
+        return self._next_in_cycle(request, min(max(MAX_VXLAN_DATAPATH_KEY, needed), self.wrap_at, self.highest))
+
+    def _wake_rested(self) -> None:
+        rested = []
+        for key, until in self._resting.items():
+            if until > self._assigned:
+                break
+            rested.append(key)
+        for key in rested:
+            del self._resting[key]
+
+    def _is_avoided(self, key: int) -> bool:
+        return key in self._resting or key in HOST_TABLES
 
 
 def _age(request: KeyRequest) -> tuple[bool, bool, str, int]:

@@ -14,6 +14,7 @@ from pyovn.diagnostics.model.network import outside_model as model
 from pyovn.diagnostics.model.outside.file import parse_outside
 from pyovn.lab import load
 from pyovn.lab.ovn_tools.openflow import BridgeSocket
+from pyovn.ovsdb.operation import Insert
 from pyovn.packet import slot
 from pyovn.packet.packet import Packet
 from pyovn.runtime.certificates import is_revoked
@@ -26,6 +27,7 @@ from pyovn.vswitch.conntrack.table import ESTABLISHED, track
 from pyovn.vswitch.datapath.actions import Ct, Nat
 from pyovn.vswitch.datapath.ebpf import old_slots
 from pyovn.vswitch.datapath.ebpf.connections import pack, unpack
+from tests.northd.differential import put
 from tests.northd.stores import Pair
 from tests.vswitch.conntrack.frames import NETWORK, tcp
 
@@ -246,3 +248,16 @@ def test_tunnel_keys_continue_after_the_positions_that_an_earlier_release_stored
     assert sorted(row.tunnel_key for row in pair.southbound(sb.DatapathBinding)) == [4, 5]
     assert {row.logical_port: row.tunnel_key for row in pair.southbound(sb.PortBinding)} == {"a": 3, "b": 3}
     assert [row.external_ids for row in pair.northbound(nb.LogicalSwitch)] == [{"ovn-last-tunnel-key": "3/1"}]
+
+
+def test_switch_keeps_its_high_tunnel_key_and_new_keys_fit_vxlan_after_a_stored_position_above_4095():
+    """Release 26.3.11 wrote the sample, after 4,200 switches had come and gone."""
+    pair = Pair()
+    for module, database in ((nb, pair.nb_database), (sb, pair.sb_database)):
+        stored = read_database(module, str(DATA / f"high-keys-{module.__name__[-2:]}-26.3.11.db.gz"))
+        put(database, {name: list(data.rows.values()) for name, data in stored.database.tables.items()})
+    assert pair.northbound(nb.NBGlobal)[0].external_ids["ovn-last-tunnel-key"] == "4201"
+    pair.commit_nb(Insert(nb.LogicalSwitch, {"name": "new"}))
+    keys = {row.external_ids["name"]: row.tunnel_key for row in pair.southbound(sb.DatapathBinding)}
+    assert keys == {"web": 4201, "new": 1}
+    assert pair.northbound(nb.NBGlobal)[0].external_ids["ovn-last-tunnel-key"] == "1/1"

@@ -106,7 +106,7 @@ def test_port_does_not_get_its_former_key_back_if_another_binding_has_it_now(nam
     assert keys(pair) == {"sw": 1, "a": lost, name: lost + 1}
 
 
-@pytest.mark.parametrize(("encap", "expected"), [("geneve", {"sw": 4096, "a": 2048}), ("vxlan", {"sw": 1, "a": 1})])
+@pytest.mark.parametrize(("encap", "expected"), [("geneve", {"sw": 1, "a": 2048}), ("vxlan", {"sw": 1, "a": 1})])
 def test_keys_fit_vxlan_before_the_hosts_have_returned_to_a_lost_database(encap, expected):
     pair = with_host(encap, external_ids={LAST: "2047"})
     pair.nb.transact(
@@ -115,6 +115,37 @@ def test_keys_fit_vxlan_before_the_hosts_have_returned_to_a_lost_database(encap,
     empty_southbound(pair)
     restart(pair)
     assert keys(pair) == expected
+
+
+def move_position(pair, text):
+    pair.nb.transact([Update(nb.NBGlobal, [], {"external_ids": {LAST: text}})])
+    restart(pair)
+
+
+def add_switch(pair, name):
+    pair.commit_nb(Insert(nb.LogicalSwitch, {"name": name}, uuid=name))
+    return keys(pair)[name]
+
+
+@pytest.mark.parametrize(("position", "expected"), [("4094", [4095, 2]), ("250", [251, 256]), ("70000", [2, 3])])
+def test_datapath_keys_fit_vxlan_and_can_be_routing_tables_in_a_geneve_network(position, expected):
+    pair = with_host()
+    move_position(pair, position)
+    assert [add_switch(pair, name) for name in "xy"] == expected
+    assert keys(pair)["sw"] == 1
+
+
+@pytest.mark.parametrize("is_northd_down", [False, True])
+def test_key_of_a_deleted_switch_is_not_reused_although_the_cycle_has_come_round_to_it(is_northd_down):
+    pair = with_host()
+    old = add_switch(pair, "old")
+    move_position(pair, "4095")
+    if is_northd_down:
+        pair.nb.transact([Delete(nb.LogicalSwitch, by_uuid("old"))])
+        restart(pair)
+    else:
+        pair.commit_nb(Delete(nb.LogicalSwitch, by_uuid("old")))
+    assert add_switch(pair, "new") == old + 1
 
 
 def test_key_of_a_deleted_switch_is_not_reused_after_a_restore_of_the_northbound_database():

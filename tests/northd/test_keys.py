@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
-from pyovn.northd.keys import Keys
+from random import Random
+
+import pytest
+
+from pyovn.northd.keys import HOST_TABLES, REST, DatapathKeys, Keys
 from pyovn.northd.southbound.datapaths import ROUTER, KeyRequest
 
 
@@ -164,3 +168,31 @@ def test_second_port_with_a_duplicate_name_gets_a_tunnel_key_when_the_first_is_d
     assert list(keys.allot((here, there), 9)) == [(there, 5)]
     assert list(keys.release((there,))) == [there]
     assert list(keys.allot((), 9)) == [(here, 1)]
+
+
+@pytest.mark.parametrize(("size", "highest"), [(300, 4095), (3400, 4095), (5000, 5700)])
+def test_datapath_keys_follow_the_size_of_the_network_and_rest_before_they_return(size, highest):
+    random = Random(1)
+    keys = DatapathKeys(nothing_known)
+    keys.cycles = True
+    held = allot(keys, *(ask(str(number), scope="") for number in range(size)), highest=1 << 23)
+    owners = list(held)
+    freed_at = {}
+    for number in range(size, size + 6000):
+        owner = owners.pop(random.randrange(size))
+        list(keys.release((ask(owner, scope=""),)))
+        freed_at[held.pop(owner)] = number
+        owners.append(str(number))
+        held |= allot(keys, ask(str(number), scope=""), highest=1 << 23)
+        key = held[str(number)]
+        assert key <= highest and key not in HOST_TABLES
+        assert number - freed_at.get(key, -REST) >= REST
+    assert len(set(held.values())) == size
+
+
+@pytest.mark.parametrize("cycles", [False, True])
+def test_numbers_of_the_hosts_routing_tables_are_assigned_last(cycles):
+    keys = DatapathKeys(nothing_known)
+    keys.cycles = cycles
+    given = allot(keys, *(ask(f"{number:03}", scope="") for number in range(258)), highest=257)
+    assert list(given.values())[250:] == [251, 256, 257, 252, 253, 254, 255, None]
