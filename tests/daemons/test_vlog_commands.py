@@ -105,3 +105,41 @@ def test_rate_limit_applies_only_to_limited_modules_and_can_be_disabled(
     vlog.close_log_file(log)
     note = ["Dropped 50 log messages due to excessive rate"] * (written < 150)
     assert (tmp_path / "prog.log").read_text().splitlines()[1:] == [*["flood"] * written, "other", *note, "flood"]
+
+
+def written_of(tmp_path, lines, command=()):
+    """The lines of a log file after a module has logged these (time, text) pairs."""
+    log = vlog.Log("prog", patterns={"file": "%m"})
+    vlog.open_log_file(log, str(tmp_path / "prog.log"))
+    if command:
+        offered(log).call(command[0], command[1:])
+    for at, text in lines:
+        fields = {"name": "reconnect", "levelno": logging.INFO, "msg": "%s", "args": (text,), "created": 1e9 + at}
+        log.handlers["file"].handle(logging.makeLogRecord(fields))
+    vlog.close_log_file(log)
+    return (tmp_path / "prog.log").read_text().splitlines()[1:]
+
+
+def test_message_that_keeps_repeating_is_logged_once_an_hour_and_hides_no_other(tmp_path):
+    refusals = [(at, f"ssl:192.0.2.1:{30000 + at // 8}: refused") for at in range(0, 3 * 3600, 8)]
+    other = (2 * 3600 + 9, "ssl:192.0.2.2:30000: refused")
+    after_a_quiet_hour = [(5 * 3600 + at, "ssl:192.0.2.1:30000: refused") for at in range(3)]
+    assert written_of(tmp_path, sorted([*refusals, other, *after_a_quiet_hour]))[99:] == [
+        "ssl:192.0.2.1:30099: refused",
+        "Dropped 350 log messages due to excessive rate",
+        "ssl:192.0.2.1:30450: refused",
+        "Dropped 449 log messages due to excessive rate",
+        "ssl:192.0.2.1:30900: refused",
+        other[1],
+        "Dropped 449 log messages due to excessive rate",
+        *(text for _, text in after_a_quiet_hour),
+    ]
+
+
+def test_messages_that_differ_are_all_logged(tmp_path):
+    assert len(written_of(tmp_path, [(0, f"port {number} is up") for number in range(300)])) == 300
+
+
+@pytest.mark.parametrize(("modules", "written"), [([], 150), (["reconnect"], 150), (["jsonrpc"], 100)])
+def test_limit_of_repeated_messages_can_be_disabled_by_module(tmp_path, modules, written):
+    assert len(written_of(tmp_path, [(0, "again")] * 150, ["vlog/disable-rate-limit", *modules])) == written

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import socket
 import ssl
@@ -111,6 +112,11 @@ INCOMPLETE: list[dict[str, str]] = [
     {"ca_cert": "/no"},
     {"private_key": "db:x,y,z"},
 ]
+
+
+def test_log_names_the_address_of_a_refused_client(loop, identity, stranger, caplog):
+    assert not meets(loop, Tls(identity), Tls(replace(stranger, ca_cert=identity.ca_cert)))
+    assert re.search(r"ssl:127\.0\.0\.1:\d+: SSL_accept: .*certificate", caplog.text)
 
 
 @pytest.mark.parametrize("without", INCOMPLETE, ids=str)

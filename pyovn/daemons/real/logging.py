@@ -21,7 +21,7 @@ from io import TextIOWrapper
 from typing import TextIO
 
 from pyovn.cli.ctl.vlog import LOCAL0, written
-from pyovn.daemons.real.log_rate import LIMITED_MODULES, LogRate
+from pyovn.daemons.real.log_rate import LogRate
 from pyovn.daemons.real.log_writer import Deferring, LogWriter
 from pyovn.daemons.real.syslog import DAEMON_FACILITY, SYSTEM_SOCKET, TARGET_PATTERN, Receiver, Syslog
 from pyovn.daemons.real.vlog_modules import MODULES
@@ -96,8 +96,9 @@ class Log:
     program: str
     levels: dict[str, int] = field(default_factory=lambda: dict.fromkeys(DESTINATIONS, logging.INFO))
     by_module: dict[tuple[str, str], int] = field(default_factory=dict)
-    limited: frozenset[str] = LIMITED_MODULES
-    """The modules whose rate limit is enabled."""
+    is_limited: bool = True
+    limited_by_module: dict[str, bool] = field(default_factory=dict)
+    """Whether the rate limit is enabled, for the modules that do not follow `is_limited`."""
     patterns: dict[str, str] = field(default_factory=dict)
     """The patterns that the user has set, by destination."""
     facility: int | None = None
@@ -359,7 +360,8 @@ def _install(log: Log, destination: str, handler: logging.Handler, *, millisecon
     def allowed(record: logging.LogRecord) -> bool:
         module = _module(record.name)
         is_wanted = record.levelno >= log.by_module.get((destination, module), log.levels[destination])
-        return is_wanted and (module not in log.limited or rate.admits(record))
+        is_limited = log.limited_by_module.get(module, log.is_limited)
+        return is_wanted and (not is_limited or rate.admits(module, record))
 
     pattern = log.patterns.get(destination, USUAL_PATTERNS["syslog"][1] if destination == "syslog" else None)
     handler.setFormatter(VlogFormatter(log.program, milliseconds=milliseconds, pattern=pattern))

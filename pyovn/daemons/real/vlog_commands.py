@@ -8,7 +8,6 @@ from operator import call
 
 from pyovn.core.management import MANY, CommandError, Commands, Later
 from pyovn.daemons.real import logging as vlog
-from pyovn.daemons.real.log_rate import LIMITED_MODULES
 
 
 def offer_log_commands(commands: Commands, log: vlog.Log, post: Callable[[Callable[[], None]], None] = call) -> None:
@@ -79,6 +78,9 @@ def _close(log: vlog.Log) -> str:
 def _limit(log: vlog.Log, is_enabled: bool, words: Sequence[str]) -> str:
     if not all(vlog.is_module(word) for word in words):
         raise CommandError("unknown module")
-    named = LIMITED_MODULES.intersection(words or LIMITED_MODULES)
-    log.limited = log.limited | named if is_enabled else log.limited - named
+    if words:
+        log.limited_by_module |= {word.replace("-", "_"): is_enabled for word in words}
+    else:
+        log.is_limited = is_enabled
+        log.limited_by_module.clear()
     return ""

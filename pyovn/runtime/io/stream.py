@@ -296,7 +296,7 @@ class Stream:
             self._loop.watch_read(fd, None)
             self._loop.watch_write(fd, self._handshake)
         except OSError as error:
-            tls_log.warning("SSL_%s: %s", "accept" if self._sock.server_side else "connect", error)
+            tls_log.warning("%s: SSL_%s: %s", self.name, "accept" if self._sock.server_side else "connect", error)
             self._fail(error)
         else:
             self._shake_on()
