@@ -19,6 +19,7 @@ from tests.clouds.soak import checks
 from tests.clouds.soak.churn import Churn
 from tests.clouds.soak.cloud import FORBIDDEN_PORT, Cloud
 from tests.clouds.soak.faults import FAULTS, OUT_S, UNNOTICED_S, swap_with, upgrade_from
+from tests.clouds.soak.growth import Growth
 from tests.clouds.soak.traffic import Traffic
 from tests.waiting import eventually
 
@@ -29,11 +30,11 @@ fault at all.
 
 
 class Soak:
-    def __init__(self, cloud, traffic, churn):
+    def __init__(self, cloud, traffic, churn, growth):
         self._cloud = cloud
         self._traffic = traffic
         self._churn = churn
-        self._growth = checks.Growth(cloud)
+        self._growth = growth
         self._examined = cycle(cloud.nodes)
         self.complaints = []
         self._has_finished = False
@@ -136,8 +137,8 @@ class Soak:
             f"\n{self._churn.changes} changes. Medians of the run's quarters"
             + ", too short to judge growth" * (not self._growth.is_conclusive)
         )
-        for (daemon, unit), medians in self._growth.quarters().items():
-            print(f"  {daemon}: {medians} {unit}")
+        for line in self._growth.report():
+            print(line)
         print(f"\n{len(self.complaints)} things were wrong" + "".join(f"\n  {line}" for line in self.complaints))
         print(
             "The run has reached its end"
@@ -206,7 +207,8 @@ def main():
             stack.enter_context(isolated_site("soak-upstream" if options.upstream else "soak")), options.upstream
         )
         traffic = stack.enter_context(Traffic(cloud))
-        soak = Soak(cloud, traffic, stack.enter_context(contextlib.closing(Churn(cloud, Random(options.seed)))))
+        churn = stack.enter_context(contextlib.closing(Churn(cloud, Random(options.seed))))
+        soak = Soak(cloud, traffic, churn, Growth(cloud, has_census=not options.upstream))
         stack.callback(soak.report, faults)
         soak.prove_that_forbidden_packets_are_noticed()
         for fault in schedule(Random(options.seed), faults * options.times, 60 * options.minutes):

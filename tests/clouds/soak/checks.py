@@ -1,62 +1,11 @@
 """The soak's checks of the daemons themselves. Each yields a line for each thing that is wrong."""
 
 import json
-import os
 import re
 import time
-from collections import Counter, defaultdict
-from itertools import pairwise
-from pathlib import Path
-from statistics import median
+from collections import Counter
 
 from tests.clouds.machines import INSTALLATION
-
-MIN_GROWTH_S = 1800
-"""In a shorter run, the daemons' caches are still filling."""
-_TOLERATED = {"MB": 1.5, "descriptors": 8}
-"""By how much the median of a run's last quarter may exceed that of its third."""
-
-
-class Growth:
-    """The memory and the descriptors of the daemons that never restart. `growth.csv` keeps each sample."""
-
-    def __init__(self, cloud):
-        self._daemons = [(cloud.cluster.members[0], "ovn-northd")]
-        for host in (cloud.steady_host, cloud.steady_gateway):
-            self._daemons += [(host, daemon) for daemon in ("ovsdb-server", "ovs-vswitchd", "ovn-controller")]
-        self._samples = defaultdict(list)
-        self._began = time.monotonic()
-        self._file = cloud.site.directory / "growth.csv"
-
-    def sample(self):
-        for node, daemon in self._daemons:
-            process = Path("/proc", str(node.pid_of(daemon)))
-            kilobytes = int(re.search(r"RssAnon:\s*(\d+)", (process / "status").read_text())[1])
-            self._add(f"{daemon} of {node}", kilobytes / 1000, "MB")
-            self._add(f"{daemon} of {node}", len(os.listdir(process / "fd")), "descriptors")
-
-    def _add(self, daemon, value, unit):
-        self._samples[daemon, unit].append(value)
-        time_as_in_logs = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
-        with self._file.open("a") as file:
-            file.write(f"{time_as_in_logs},{daemon},{value},{unit}\n")
-
-    def quarters(self):
-        """The median of each quarter of the run, by daemon and unit."""
-        found = {}
-        for key, values in self._samples.items():
-            starts = [len(values) * number // 4 for number in range(5)]
-            found[key] = [round(median(values[start : max(end, start + 1)]), 1) for start, end in pairwise(starts)]
-        return found
-
-    @property
-    def is_conclusive(self):
-        return time.monotonic() - self._began >= MIN_GROWTH_S
-
-    def complaints(self):
-        for (daemon, unit), medians in self.quarters().items() if self.is_conclusive else ():
-            if medians[3] - medians[2] > _TOLERATED[unit]:
-                yield f"{daemon} keeps growing: {medians} {unit}"
 
 
 def false_alarms(node):

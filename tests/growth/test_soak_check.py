@@ -1,0 +1,47 @@
+"""The soak's check tells a leak from a cache that fills, from a step, and from a cloud whose size varies."""
+
+from collections import Counter
+from random import Random
+
+import pytest
+
+from pyovn.runtime.process.census import CACHES
+from tests.clouds.soak.growth import MB, History
+from tests.growth.census import Census
+
+SAMPLES = 20
+
+
+def complaints(*, leaked=0, unowned=0, cached=0, fragmented=0, step=0):
+    """The complaints about a daemon that gains these bytes in a run: evenly, or in a step before the last quarter."""
+    random = Random(1)
+    history = History()
+    for number in range(SAMPLES):
+        share = number / SAMPLES
+        owners = Counter({"Engine._cells": random.randrange(2 * MB, 3 * MB), "parse": share * leaked})
+        without_caches = 30 * MB + owners.total() + share * unowned
+        owners[CACHES] = share * cached
+        in_use = without_caches + owners[CACHES]
+        resident = in_use + share * fragmented + (step if share >= 0.75 else 0)
+        history.censuses.append(Census(resident, in_use, without_caches, 0, owners, Counter()))
+        history.resident.append(resident)
+        history.descriptors.append(20)
+    return list(history.complaints())
+
+
+@pytest.mark.parametrize("gain", [{}, {"cached": 7 * MB}, {"step": 4 * MB}])
+def test_bounded_growth_passes(gain):
+    assert not complaints(**gain)
+
+
+@pytest.mark.parametrize(
+    ("gain", "complaint"),
+    [
+        ({"leaked": 100_000, "cached": 7 * MB}, "parse grows"),
+        ({"unowned": 3 * MB}, "its memory in use grows"),
+        ({"fragmented": 6 * MB}, "its resident memory grows"),
+        ({"cached": 10 * MB}, f"{CACHES} exceeded the bound"),
+    ],
+)
+def test_leak_is_named(gain, complaint):
+    assert complaints(**gain)[0].startswith(complaint)
