@@ -34,8 +34,8 @@ class ValueKind(type):
         defaults = {field: space.pop(field) for field in names if field in space}
         space["__struct_defaults__"] = vars(bases[0])["__struct_defaults__"] | defaults if inherited else defaults
         space["__slots__"] = names
-        if inherited:
-            # Do not inherit `__init__`: the base class may later get a generated one that lacks this subclass's fields.
+        if bases:
+            # Do not inherit `__init__`: the base class may later get a generated one, which fits only itself.
             space["__init__"] = Value.__init__
         space["__match_args__"] = space["__struct_fields__"] = inherited + names
         if bases and not options.get("frozen", bases[0] is not Value):
@@ -108,11 +108,14 @@ def constructor(cls: type[Value]) -> Any:
     parameters = "".join(
         f", {field}=defaults[{field!r}]" if field in defaults else f", {field}" for field in cls.__struct_fields__
     )
-    # The slots' own setters are the fastest way past `Value.__setattr__`.
-    setters = {f"_set_{field}": getattr(cls, field).__set__ for field in cls.__struct_fields__}
-    body = "; ".join(f"_set_{field}(self, {field})" for field in cls.__struct_fields__) or "pass"
+    # Plain assignments are the fastest way to fill slots. So the instance belongs to a writable subclass meanwhile.
+    space = {"__slots__": (), "__setattr__": _set, "__delattr__": object.__delattr__}
+    writable = type.__new__(ValueKind, cls.__name__, (cls,), space)
+    names = {"defaults": defaults, "_set": _set, "_frozen": cls, "_writable": writable}
+    assignments = "".join(f"self.{field} = {field}; " for field in cls.__struct_fields__)
+    body = f"_set(self, '__class__', _writable); {assignments}self.__class__ = _frozen"
     made: dict[str, Any] = {}
-    exec(f"def __init__(self{parameters}): {body}", {"defaults": defaults, **setters}, made)
+    exec(f"def __init__(self{parameters}): {body}", names, made)
     return made["__init__"]
 
 
