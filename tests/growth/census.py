@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from pyovn.runtime.process.census import CACHES
 
-BOUNDED_CLASSES = ("History", "Past", "PortNumbers", "SharedValues", "Upcalls")
+BOUNDED_CLASSES = ("History", "LogRate", "Past", "PortNumbers", "SharedValues", "Stopwatch", "Upcalls")
 """The classes whose instances fill up over time. Like the caches, each has a bound."""
 BOUNDED = (CACHES, *BOUNDED_CLASSES)
 

@@ -35,22 +35,27 @@ class Freezer:
         return NEVER
 
 
-def shrink_bounds():
-    for module_name, names in BOUNDS.items():
+def shrink_bounds(bounds, divisor):
+    for module_name, names in bounds.items():
         module = import_module(module_name)
         for name in names:
             bound = getattr(module, name)
-            setattr(module, name, type(bound)(bound / DIVISOR))
+            setattr(module, name, type(bound)(bound / divisor))
+
+
+def run(equip):
+    """Run the program that the launcher names. `equip` gets its process, before the daemon's own setup does."""
+    serve_commands = program._serve_commands
+
+    def serve_and_equip(process):
+        serve_commands(process)
+        equip(process)
+
+    program._serve_commands = serve_and_equip
+    name = os.path.basename(sys.argv[0])
+    return resolve_name(f"pyovn.programs.{name.replace('-', '_')}:main")()
 
 
 def main():
-    serve_commands = program._serve_commands
-
-    def serve_and_freeze(process):
-        serve_commands(process)
-        process.loop.post(lambda: process.loop.add(Freezer()))
-
-    program._serve_commands = serve_and_freeze
-    shrink_bounds()
-    name = os.path.basename(sys.argv[0])
-    return resolve_name(f"pyovn.programs.{name.replace('-', '_')}:main")()
+    shrink_bounds(BOUNDS, DIVISOR)
+    return run(lambda process: process.loop.post(lambda: process.loop.add(Freezer())))

@@ -27,7 +27,8 @@ def install(kind, folder, programs, module=None):
         (folder / "bin/python{}.{}".format(*sys.version_info)).write_text(f'#!/bin/sh\nexec {sys.executable} "$@"\n')
         text_of = Path.read_text
     for program in programs:
-        text = text_of(INSTALLED / program)
+        # The bundle comes with bytecode, whereas a checkout gets it when a module is first used.
+        text = text_of(INSTALLED / program).replace(" -B ", " ")
         if module:
             text = text.replace(f"pyovn.programs.{program.replace('-', '_')}", module)
         (folder / "bin" / program).write_text(text)

@@ -11,7 +11,8 @@ from itertools import count, pairwise
 import pytest
 
 from pyovn.runtime.process.census import CACHES, GARBAGE
-from tests.growth.site import DAEMONS, LASTING_TENANTS, Site
+from tests.growth.host import DAEMONS
+from tests.growth.site import LASTING_TENANTS, Site
 from tests.integration.needs import need
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
@@ -27,9 +28,11 @@ confirm it.
 MAX_BYTES = {
     CACHES: 1_000_000,
     "History": 2_000_000,
+    "LogRate": 100_000,
     "Past": 1_000_000,
     "PortNumbers": 20_000,
     "SharedValues": 300_000,
+    "Stopwatch": 50_000,
     "Upcalls": 200_000,
 }
 """The containers that may grow up to a bound, each with the bytes that all its instances may keep alive in
@@ -74,7 +77,7 @@ def site(request, own_namespace, tmp_path):
     need()
     site = Site(tmp_path, request.param)
     try:
-        site.start()
+        site.create()
         yield site
     finally:
         site.end()
