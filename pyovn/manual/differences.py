@@ -41,9 +41,17 @@ _PARTS = (
         "The reply has that netmask. In OVN, the reply also has the netmask of `cidr`, and clients may use either.",
     ),
     Paragraph(
-        "Once the network has had a host, a tunnel key is reused only after the whole range has been assigned. "
+        "Once the network has had a host, tunnel keys are assigned in a cycle, so that a key is not reused at once. "
         "The position is in `external_ids:ovn-last-tunnel-key` of `NB_Global` and of each switch and router. "
         "Upstream's `ovn-northd` ignores it."
+    ),
+    Paragraph(
+        "New switches and routers get keys of at most 4,095, which VXLAN can carry, while there are fewer than about "
+        "3,500 of them. The keys 252 to 255 are assigned last, because dynamic routing cannot use those routing tables."
+    ),
+    Paragraph(
+        "The keys of a switch's ports cycle up to 32,767 unless a host uses VXLAN. So if the first such host joins "
+        "after a switch has had 2,047 ports, the newer ports need a `requested-tnl-key`. `pyovn problems` names them."
     ),
     Paragraph("When a tunnel key is reused, its new owner never inherits the previous owner's FDB rows."),
     Paragraph("`BFD.chassis_name` changes when the gateway moves to another chassis."),
@@ -206,6 +214,10 @@ _PARTS = (
     Paragraph(
         "A client with an RBAC role cannot take locks on a server of the southbound database. On upstream's server, a "
         "host can take the lock of `ovn-northd` or `ovn-ic`, and so stop that daemon."
+    ),
+    Paragraph(
+        "A database file is compacted when it exceeds 10 MiB and has doubled since its last compaction. Upstream also "
+        "compacts about once a day, which would erase the log that `pyovn undo` reads."
     ),
     Paragraph(
         "Under `ovn-ctl`, a standalone southbound server keeps recent transactions (`--keep-history`), so that a host "
@@ -433,6 +445,12 @@ _PARTS = (
     ),
     Heading("ALL PROGRAMS"),
     Entry(
+        "A daemon keeps logging the same message, as while it cannot reconnect",
+        "It writes the message 100 times in the first hour, and then once an hour, with the number of dropped lines. "
+        "ACL logs and debug messages are not limited. `vlog/disable-rate-limit` turns the limit off. "
+        "Upstream stops logging failed attempts to connect after some seconds.",
+    ),
+    Entry(
         "The output goes to a pipe that nobody reads any more",
         "The program ends at once, silently, with the exit status 141. "
         "Upstream's ovn-nbctl continues, and exits with 0.",
@@ -496,6 +514,10 @@ _PARTS = (
         "packets can reach the wrong port. Keys are reused after 32,767 new ports in one switch, or 2,047 with VXLAN. "
         "They can be reused sooner with `requested-tnl-key`, with upstream's `ovn-northd`, after a restore of the "
         "northbound database, or if a switch loses its `external_ids` while `ovn-northd` is down."
+    ),
+    Paragraph(
+        "The key of a deleted switch or router is usually reused after some thousand new ones, and not before 500. "
+        "That minimum does not hold if `ovn-northd` restarts meanwhile, or if VXLAN leaves no other key."
     ),
     Paragraph(
         "For its first port of a network, a host needs three round trips to the southbound server, where OVN needs "
@@ -577,7 +599,7 @@ _PARTS = (
     ),
     Paragraph(
         "A host with a revoked certificate reconnects every second until you stop it. "
-        "Only the southbound server logs the reason, each time."
+        "Only the southbound server logs the reason."
     ),
     Paragraph(
         "When the preferred member of an HA chassis group without a third host returns, nobody serves its ports until "

@@ -1,7 +1,7 @@
 """Keeps the positions of the tunnel key allocators in the northbound database.
 
 A host whose ovn-controller is down still forwards with old tunnel keys. So from the first chassis on, keys are assigned
-in a cycle, and a key returns only when the allocator has gone through the whole range. The positions are in
+in a cycle, and a key returns only when the allocator has gone through the whole cycle. The positions are in
 `external_ids`, which upstream's ovn-northd ignores: in NB_Global for datapaths, and in each switch and router for its
 ports. There they outlive the southbound database.
 """

@@ -753,8 +753,8 @@ class GlobalIds(Settings, of="NB_Global.external_ids"):
 
     ovn_last_tunnel_key = Text("ovn-last-tunnel-key", "KEY[/LAPS]", only_here=True)
     """Written by ovn-northd once the network has hosts: the last tunnel key that it gave a switch or router, and how
-    often it has gone through the whole range. It continues after this key, because a host whose ovn-controller is down
-    may still use the earlier ones.
+    often it has gone through its cycle of keys. It continues after this key, because a host whose ovn-controller is
+    down may still use the earlier ones.
     """
 
     ovn_vxlan_keys = Flag("ovn-vxlan-keys", only_here=True)

@@ -104,7 +104,7 @@ def unbounded_bytes(census):
 
 
 def complaints_about_outage(lines, hours):
-    """A daemon repeats two messages for each of at most two databases: a burst, and then one line an hour and a note."""
+    """A daemon repeats two messages for each of its two databases: a burst, and then a line and a note an hour."""
     bound = 4 * MAX_LINES + 10 * hours + 20
     for daemon, count in lines.items():
         if count > bound:
