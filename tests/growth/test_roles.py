@@ -58,7 +58,7 @@ def test_lasting_program_has_the_value_classes_of_a_daemon(place, tmp_path, laun
         census = parse_census(client.call("memory/census", [], PATIENCE_S))
     modules = {owner.rpartition(".")[0] for owner in census.bytes}
     assert "msgspec.structs" in modules and plain_value.__name__ not in modules
-    assert 0 < census.in_use_without_caches < 1.1 * census.in_use
+    assert 0 < census.in_use_without_caches < 1.01 * census.in_use
 
 
 @pytest.mark.parametrize("launcher", launchers.LAUNCHERS)

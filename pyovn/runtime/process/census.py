@@ -21,6 +21,7 @@ from msgspec import Struct
 
 from pyovn.core import caches
 from pyovn.runtime.libc import libc
+from pyovn.runtime.process.descriptors import memfd_create
 
 CACHES = "the caches of core/caches.py"
 GARBAGE = "frozen cycles of "
@@ -36,9 +37,12 @@ def take_census(process: object, classes: Collection[str]) -> str:
     resident = _resident_bytes()
     in_use = _bytes_in_use()
     table = _table_of_owners(process, classes)
+    # The walk has left objects of its own, so only the difference that the clearing makes is of use.
+    gc.collect()
+    with_caches = _bytes_in_use()
     caches.clear_caches()
     gc.collect()
-    without_caches = _bytes_in_use() - len(table)
+    without_caches = in_use - (with_caches - _bytes_in_use())
     return (
         f"resident bytes: {resident}\n"
         f"bytes in use: {in_use}\n"
@@ -71,7 +75,7 @@ def _bytes_in_use() -> int:
 
 def _small_object_bytes() -> int:
     """The bytes that Python's own allocator has given out. It reports them only on the standard error."""
-    with open(os.memfd_create("statistics"), encoding="ascii") as report:
+    with open(memfd_create("statistics"), encoding="ascii") as report:
         os.dup2(report.fileno(), 2)
         sys._debugmallocstats()
         report.seek(0)
