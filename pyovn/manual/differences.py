@@ -248,6 +248,10 @@ _PARTS = (
         "A relay of a standalone database gives each transaction an id of its own, so that a client that reconnects to "
         "it gets only the changes that it missed. Upstream relays pass on the id 0, and send all rows again."
     ),
+    Paragraph(
+        "A relay gives a silent source four times the probe interval while it awaits its first copy. The interval also "
+        "doubles after each download that has timed out, so that even a very large database arrives."
+    ),
     Heading("OVS-VSWITCHD"),
     Paragraph(
         "`NORMAL` removes a tag with VLAN id 0 unless the port's `priority-tags` allows it, and always keeps such a "

@@ -1,6 +1,6 @@
 """What a relay tells its clients about the connection to its source."""
 
-from pyovn.core.machine import Closed, Reading
+from pyovn.core.machine import Close, Closed, Open, Opened, Reading
 from pyovn.ovsdb.operation import Insert
 from pyovn.ovsdb.serving.source import GRACE_S, Relay
 from pyovn.schemas import nb
@@ -60,3 +60,69 @@ def test_relay_does_not_read_its_source_while_it_owes_its_clients_updates():
     wire.server.databases[NB].database.transact([Insert(nb.AddressSet, {"name": "a"})])
     wire.run()
     assert [relay.take() for _ in iterations(server)] == [[Reading(False)], [], [], [Reading(True)]]
+
+
+def seconds_until_close(relay, start):
+    """How long a relay that hears nothing keeps its connection."""
+    while True:
+        now = relay.due()
+        relay.tick(now)
+        if any(isinstance(effect, Close) for effect in relay.take()):
+            return now - start
+
+
+def test_relay_leaves_a_silent_source_after_ten_seconds():
+    wire, _ = relay_with_client("unix:a", "unix:b")
+    relay = wire.replica
+    assert seconds_until_close(relay, relay.replica.reconnect.heard) == 10
+    relay.tick(relay.due())
+    assert relay.take() == [Open("unix:b")]
+
+
+def relay_that_awaits_its_first_copy():
+    """Returns the relay, and the reply that its source has not sent yet."""
+    source = new_server(empty_database())
+    relay = Relay(new_server(), NB, ["unix:a"], lambda schema: empty_database())
+    relay.tick(0)
+    relay.take()
+    source.receive(1, Opened("unix#1"), 0)
+    relay.receive(None, Opened("unix:a"), 0)
+    while True:
+        requests = b"".join(relay.take())
+        source.receive(1, requests, 0)
+        replies = b"".join(effect for _, effect in source.take() if isinstance(effect, bytes))
+        if b"monitor_cond_since" in requests:
+            return relay, replies
+        relay.receive(None, replies, 0)
+
+
+def test_relay_gives_its_source_time_to_encode_the_first_copy():
+    relay, _ = relay_that_awaits_its_first_copy()
+    assert seconds_until_close(relay, 0) == 40
+
+
+def test_relay_stays_with_a_source_that_sends_slowly_and_then_probes_as_usual():
+    relay, reply = relay_that_awaits_its_first_copy()
+    for number in range(len(reply)):
+        now = 4.0 * number
+        relay.tick(now)
+        relay.receive(None, reply[number : number + 1], now)
+        assert relay.take() == []
+    assert relay.replica.connected
+    assert seconds_until_close(relay, now) == 10
+
+
+def test_relay_that_does_not_read_its_source_does_not_take_it_for_silent():
+    wire, first = relay_with_client("unix:a")
+    server = first.server
+    relay = wire.replica
+    for port in range(2, 12):
+        Client(server, port).call("monitor_cond", NB, "m", {"Address_Set": [{}]})
+    slow_down(server)
+    wire.server.databases[NB].database.transact([Insert(nb.AddressSet, {"name": "a"})])
+    wire.run()
+    next(iterations(server))
+    assert relay.take() == [Reading(False)]
+    for _ in range(5):
+        relay.tick(relay.due())
+    assert relay.replica.connected

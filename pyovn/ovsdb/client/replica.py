@@ -115,6 +115,8 @@ class Replica:
         self.lock = lock
         self.leader_only = leader_only
         self.reconnect = Reconnect(list(remotes), probe_interval_s)
+        self.first_patience = 1
+        """The least factor for the probe interval while the first rows are awaited; see `MAX_PATIENCE`."""
         self.epoch = 0
         self._not_server = not_server
         self._owns_lock = False
@@ -442,6 +444,8 @@ class Replica:
             self._disconnect(self.refusal)
             return
         self._is_downloading = True
+        if not self.synced:
+            self.reconnect.patience = max(self.reconnect.patience, self.first_patience)
         self._ask(monitor.method, params, partial(self._on_monitor, monitor))
 
     def _on_monitor(self, monitor: Monitor, reply: Reply) -> None:

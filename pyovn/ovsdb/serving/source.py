@@ -22,6 +22,15 @@ from pyovn.ovsdb.serving.remotes import RemoteOptions
 from pyovn.ovsdb.serving.server import Server
 
 PROBE_INTERVAL_S = 60.0
+"""The default inactivity probe interval of a backup server."""
+
+RELAY_PROBE_INTERVAL_S = 5.0
+"""That of a relay, whose clients get no changes until it leaves a silent source."""
+
+FIRST_COPY_PATIENCE = 4
+"""A factor for a relay's probe interval while the source encodes the first copy, and is silent for that reason. The
+relay has no clients yet, and another source would need as long.
+"""
 
 GRACE_S = 30.0
 """A relay that has lost its source reports that only after this time, so that its clients stay while it moves to
@@ -36,8 +45,10 @@ class Source:
     database. `_update_server` runs after each event of the replica.
     """
 
+    default_probe_interval_s = PROBE_INTERVAL_S
+
     def __init__(self, server: Server, followed: Followed, remotes: Sequence[str], not_server: str = "") -> None:
-        self.replica = Replica(followed, remotes, probe_interval_s=PROBE_INTERVAL_S, not_server=not_server)
+        self.replica = Replica(followed, remotes, probe_interval_s=self.default_probe_interval_s, not_server=not_server)
         self._server = server
         self._followed = followed
         self._now = 0.0
@@ -45,7 +56,7 @@ class Source:
 
     def set_options(self, options: RemoteOptions) -> None:
         """Apply the probe interval and maximum backoff from `options`."""
-        self.replica.reconnect.probe_interval_s = options.probe_interval_s(PROBE_INTERVAL_S)
+        self.replica.reconnect.probe_interval_s = options.probe_interval_s(self.default_probe_interval_s)
         self.replica.reconnect.max_backoff_s = options.max_backoff_s(MAX_BACKOFF_S)
 
     def close(self) -> None:
@@ -59,6 +70,9 @@ class Source:
 
     def tick(self, now: float) -> None:
         self._now = now
+        if not self._is_reading:
+            # The reply to an inactivity probe would not be read, so silence proves nothing.
+            self.replica.reconnect.activity(now)
         self.replica.tick(now)
         self._update_server()
 
@@ -126,10 +140,13 @@ class Relay(Source):
     `new_database` creates that database whenever the source's schema changes.
     """
 
+    default_probe_interval_s = RELAY_PROBE_INTERVAL_S
+
     def __init__(
         self, server: Server, name: str, remotes: Sequence[str], new_database: Callable[[DatabaseSchema], Database]
     ) -> None:
         super().__init__(server, Followed(name, self._database_for), remotes)
+        self.replica.first_patience = FIRST_COPY_PATIENCE
         self._new_database = new_database
         self._unsent: dict[_Forwarded, None] = {}
         self._is_connected = False
