@@ -15,11 +15,13 @@ rows, in a separate query engine. The other queries get the rows with these inva
   or all patch ports, so that none can be missing. A new datapath waits only briefly for the new datapaths linked to it.
   Startup and `nb_cfg` wait only as long as it can take to get the rows that existed at the time.
 
-Without a connection no wait ends, and the datapaths keep their flows.
+Without a connection no wait ends, and the datapaths keep their flows. They also do so while the database has no
+SB_Global row, because it was then created anew. Once that row exists, the host waits for its rows as at startup.
 """
 
 from __future__ import annotations
 
+import logging
 from collections import deque
 from typing import NamedTuple
 
@@ -54,6 +56,10 @@ from pyovn.query import Change as AnyChange
 from pyovn.query import Engine
 from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
+
+log = logging.getLogger("main")
+
+EMPTY_DATABASE = "the southbound database has no SB_Global row, so this host keeps its flows until ovn-northd fills it"
 
 NARROW_ANSWERS = 2
 """If a datapath still lacks rows after this many replies to condition changes, the host widens its conditions, for
@@ -101,6 +107,8 @@ class MonitorConditions:
         self._is_conditional = False
         """Whether the fact `Conditional` has been passed to ovn-controller's queries."""
         self._facts = [Fact(InParts, IN_PARTS, None, InParts())] if self._has_parts else []
+        self._parts: list[Change] = []
+        """The changes of the parts of `ref_chassis` that are not passed on yet."""
         self._copied: set[str] = set()
         self._loading: dict[str, int | None] = {}
         """The datapaths that are needed but not in use yet, each with the reply count at which its own rows were
@@ -117,6 +125,8 @@ class MonitorConditions:
         self._awaited_cfgs: deque[_AwaitedCfg] = deque()
         """The values of `nb_cfg` for which rows may be missing."""
         self._nb_cfg: int | None = None
+        self.is_database_empty = False
+        """Whether the database has no SB_Global row."""
         self._is_gateway = False
         self._joining: list[str] = []
         """Those of the host's first HA chassis groups whose rows have not arrived yet. Later groups do not prolong the
@@ -184,12 +194,17 @@ class MonitorConditions:
                 self._follow_nb_cfg(is_consistent=True)
             return []
 
-        # The parts of `ref_chassis` are never held. They have the table name and uuid of their group, which identify a
-        # held row.
+        # The parts of `ref_chassis` cannot be among the held changes. They have the table name and uuid of their group,
+        # which identify a held row.
         parts = [change for change in changes if change.table in PARTS]
         others = [change for change in changes if change.table not in PARTS] if parts else changes
+        self._parts += parts
         released = self._follow(others, host_changes, now, is_answered=is_answered, has_update=bool(arrived))
         self._quiet_until = self._next_narrowing() if is_quiet else 0.0
+        if not is_connected or self._nb_cfg is None:
+            # After a reconnection, the parts arrive before the rows that show whether the database is empty.
+            return released
+        parts, self._parts = self._parts, []
         return [*parts, *released]
 
     def _next_narrowing(self) -> float:
@@ -229,6 +244,8 @@ class MonitorConditions:
         if has_update or is_answered or needs_changed:
             released = self._release(changes)
             self._follow_groups()
+        if self._nb_cfg is None:
+            return []
         facts, self._facts = self._facts, []
         return [*released, *facts, *self._held.postpone_ports()]
 
@@ -391,8 +408,17 @@ class MonitorConditions:
         """Advance `nb_cfg`. Startup is complete when it gets its first value."""
         if not self._store.synced:
             return
-        newest = next((row.nb_cfg for row in self._store.rows(sb.SBGlobal).values()), 0)
+        newest = next((row.nb_cfg for row in self._store.rows(sb.SBGlobal).values()), None)
         queue = self._awaited_cfgs
+        was_empty = self.is_database_empty
+        self.is_database_empty = newest is None
+        if newest is None:
+            if not was_empty:
+                # The hosts of a new cloud may well start before ovn-northd.
+                log.log(logging.INFO if self._nb_cfg is None else logging.WARNING, "%s", EMPTY_DATABASE)
+            self._nb_cfg = None
+            queue.clear()
+            return
         if not self._subscription.missing:
             self._nb_cfg = newest
             queue.clear()

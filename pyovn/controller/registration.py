@@ -9,6 +9,7 @@ from pyovn.controller.controller import Controller
 from pyovn.controller.host.chassis import chassis_operations, chassis_ref, own_encapsulations
 from pyovn.controller.host.encaps import is_neighbor
 from pyovn.controller.host.settings import bridge_name, encap_ips, missing_settings, setting
+from pyovn.controller.monitor_conditions import EMPTY_DATABASE
 from pyovn.controller.network import foreign_version
 from pyovn.controller.problems import tunnel_problems
 from pyovn.core.management import CHASSIS_FAILED, CHASSIS_READY, CHASSIS_UNREGISTERED
@@ -28,6 +29,8 @@ def chassis_status(machine: Controller, *, is_connected: bool) -> str:
             "waiting: no connection to the southbound database at "
             f"{setting(db, HostIds.ovn_remote) or '(ovn-remote is not set)'}"
         )
+    if machine.conditions.is_database_empty:
+        return f"waiting: {EMPTY_DATABASE}"
     if machine.is_catching_up or not machine.conditions.is_complete:
         return "waiting: the southbound database is being read"
     if machine.ownership.rival:

@@ -138,6 +138,10 @@ _PARTS = (
         "gateway groups lack the new row, that time begins when `ovn-northd` has corrected it.",
     ),
     Entry(
+        "The southbound database has no SB_Global row",
+        "Keeps its flows, as upstream does, and logs the reason. It registers its chassis only when that row exists.",
+    ),
+    Entry(
         "The host is not a member of an HA chassis group",
         "Does not download the group's `ref_chassis`. "
         "Each host therefore has three monitors of the southbound database.",

@@ -45,6 +45,12 @@ def database(module: object, prefix: int) -> Database:
     return Database(schema_of(module), tables_of(module), lambda: next(draw))  # type: ignore[arg-type]
 
 
+def initialize(southbound: Database) -> None:
+    """Add the row without which ovn-controller does not follow a database."""
+    if not southbound.tables["SB_Global"].rows:
+        southbound.transact([Insert(sb.SBGlobal, {})])
+
+
 @dataclass
 class FakeSwitch:
     """A fake ovs-vswitchd at the other end of the OpenFlow channel.
@@ -95,6 +101,7 @@ class Host:
 
     def __init__(self, name: str = "hv1", southbound: Database | None = None, ip: str = "192.0.2.1") -> None:
         self.southbound = southbound or database(sb, 1)
+        initialize(self.southbound)
         self.switchdb = database(vswitch, 2)
         self.sb, self.ovs = Local(self.southbound), Local(self.switchdb)
         self.now = 0.0

@@ -109,7 +109,7 @@ def test_nb_cfg_report_can_be_delayed() -> None:
     host = running()
     commands = asked(host, [])
     assert commands.call("debug/delay-nb-cfg-report", ["10"]) == "delay nb_cfg report for 10 seconds.\n"
-    host.network(Insert(sb.SBGlobal, {"nb_cfg": 3}))
+    host.network(Update(sb.SBGlobal, [], {"nb_cfg": 3}))
     host.run(9)
     (private,) = host.sb.rows(sb.ChassisPrivate).values()
     assert private.nb_cfg == 0

@@ -188,7 +188,7 @@ def test_port_plugged_in_on_two_hosts_changes_chassis_at_most_every_two_seconds(
 def test_nb_cfg_is_acknowledged_only_when_vswitchd_has_confirmed_the_flows() -> None:
     host = Host()
     host.run()
-    host.network(Insert(sb.SBGlobal, {"nb_cfg": 3}))
+    host.network(Update(sb.SBGlobal, [], {"nb_cfg": 3}))
     host.switch.answers = False
     network(host)
     host.plug("tap1", "p1", 5)
@@ -203,7 +203,7 @@ def test_nb_cfg_is_acknowledged_only_when_vswitchd_has_confirmed_the_flows() -> 
 @pytest.mark.parametrize("version", [INTERNAL_VERSION, INTERNAL_VERSION.replace("26.03.2", "26.03.3")])
 def test_ovn_match_northd_version_is_enforced(caplog, version):
     host = Host()
-    host.network(Insert(sb.SBGlobal, {"options": {"northd_internal_version": INTERNAL_VERSION}}))
+    host.network(Update(sb.SBGlobal, [], {"options": {"northd_internal_version": INTERNAL_VERSION}}))
     (row,) = host.ovs.rows(vswitch.OpenvSwitch).values()
     insists = [Mutation("external_ids", "insert", {"ovn-match-northd-version": "true"})]
     host.configure(Mutate(vswitch.OpenvSwitch, by_uuid(row.uuid), insists))
@@ -228,7 +228,7 @@ def test_ovn_match_northd_version_is_enforced(caplog, version):
 
 def test_nb_cfg_acknowledgements_can_be_disabled() -> None:
     host = Host()
-    host.network(Insert(sb.SBGlobal, {"nb_cfg": 3, "options": {"enable_chassis_nb_cfg_update": "false"}}))
+    host.network(Update(sb.SBGlobal, [], {"nb_cfg": 3, "options": {"enable_chassis_nb_cfg_update": "false"}}))
     host.run()
     assert private(host).nb_cfg == 0
     held = next(iter(host.ovs.find(vswitch.Bridge, "name", "br-int"))).external_ids
@@ -237,7 +237,7 @@ def test_nb_cfg_acknowledgements_can_be_disabled() -> None:
 
 def test_nb_cfg_timestamp_is_the_same_in_the_bridge_and_in_chassis_private() -> None:
     host = Host()
-    host.network(Insert(sb.SBGlobal, {"nb_cfg": 3}))
+    host.network(Update(sb.SBGlobal, [], {"nb_cfg": 3}))
     later = count()
     host.agent.wall_ms = lambda: STARTUP_MS + next(later)
     host.run()

@@ -40,7 +40,7 @@ from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.operation import Condition, Delete, Insert, Named, Update, by_uuid
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
-from tests.controller.host import STARTUP_MS, FakeSwitch, Host, database
+from tests.controller.host import STARTUP_MS, FakeSwitch, Host, database, initialize
 from tests.northd import differential
 from tests.northd.random_rows import RandomRows
 from tests.ovsdb.wires import Wire, new_server
@@ -53,6 +53,7 @@ class Remote:
 
     def __init__(self, southbound) -> None:
         self.near = Host(ip="192.0.2.77")
+        initialize(southbound)
         self.sb = Local(southbound)
         self.server = new_server(southbound)
         self.start()
@@ -64,6 +65,12 @@ class Remote:
         ours, theirs = channel_pair()
         self.switch = FakeSwitch(theirs)
         self.agent = Controller(self.replica, Local(self.near.switchdb), ours, PROCESS_FACT, lambda: STARTUP_MS)
+
+    def replace_database(self, southbound) -> None:
+        """Let the host reconnect to a server of another database."""
+        self.wire.cut()
+        self.sb = Local(southbound)
+        self.server = self.wire.servers["tcp:central"] = new_server(southbound)
 
     def turns(self, count: int = 25) -> Iterator[None]:
         """Run `count` round trips, yielding in each one before its messages are delivered."""
@@ -100,7 +107,7 @@ class Far(Remote):
                     Insert(sb.LogicalFlow, flow),
                 ]
             )
-        self.sb.transact([Insert(sb.SBGlobal, {"nb_cfg": 7})])
+        self.sb.transact([Update(sb.SBGlobal, [], {"nb_cfg": 7})])
 
     @property
     def copied(self) -> set[int]:

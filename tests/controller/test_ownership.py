@@ -51,7 +51,6 @@ def first():
     host = Host()
     host.run()
     host.network(
-        Insert(sb.SBGlobal, {}),
         Insert(sb.DatapathBinding, {"tunnel_key": 1}, uuid_name="d"),
         Insert(sb.PortBinding, {"logical_port": "vm1", "tunnel_key": 1, "datapath": Named("d")}),
     )

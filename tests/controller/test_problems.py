@@ -153,7 +153,7 @@ def test_host_problems_appear_in_ovn_nbctl_problems_while_they_last():
 
 def test_unencrypted_ipsec_traffic_is_reported():
     hv = Host()
-    hv.network(Insert(sb.SBGlobal, {"ipsec": True}))
+    hv.network(Update(sb.SBGlobal, [], {"ipsec": True}))
     hv.run()
     (private,) = rows(hv, sb.ChassisPrivate)
     clear = "traffic to other hosts goes in clear, though NB_Global has ipsec=true"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyovn.ovsdb.operation import Insert, Update, by_uuid
+from pyovn.ovsdb.operation import Update, by_uuid
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import Host
 
@@ -12,7 +12,7 @@ def test_nb_cfg_is_acknowledged_only_after_vswitchd_has_processed_a_new_tunnel(o
     host = Host()
     host.run()
     Host("hv2", host.southbound, "192.0.2.2").run()
-    host.network(Insert(sb.SBGlobal, {"nb_cfg": 3}))
+    host.network(Update(sb.SBGlobal, [], {"nb_cfg": 3}))
     host.run()
     (own,) = host.sb.find(sb.ChassisPrivate, "name", "hv1")
     assert own.nb_cfg == 0

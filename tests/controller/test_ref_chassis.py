@@ -37,7 +37,7 @@ class Site(Remote):
         port = Insert(
             sb.PortBinding, {"logical_port": "cr", "type": "chassisredirect", "datapath": Named("d"), "tunnel_key": 1}
         )
-        self.write(router, port, Insert(sb.SBGlobal, {}))
+        self.write(router, port)
         self.start()
         self.run()
 
@@ -174,3 +174,12 @@ def test_all_monitors_resume_after_a_cut(site):
     site.run(20)
     assert (request.COPIED.count - copied, request.RESUMED.count - resumed) == (0, 3)
     assert site.sessions == {"gw1", "c1"}
+
+
+@pytest.mark.parametrize("members", [["gw1", "gw2"], ["hv1", "gw1"]], ids=["compute host", "gateway"])
+def test_sessions_survive_an_empty_database(site, members):
+    site.group(members, {"hv1", *COMPUTES})
+    before = site.sessions
+    site.replace_database(database(sb, 3))
+    site.run(30)
+    assert site.replica.connected and site.sessions == before

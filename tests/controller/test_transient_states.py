@@ -43,7 +43,7 @@ def test_a_port_with_a_requested_chassis_keeps_its_connections(name, restarts):
     assert "vm" in zones and (host.agent.zones.of, flushes(host)) == (zones, [])
 
 
-COMPILED = Insert(sb.SBGlobal, {"options": {"northd_internal_version": "any"}})
+COMPILED = Update(sb.SBGlobal, EVERY, {"options": {"northd_internal_version": "any"}})
 
 
 @pytest.fixture
@@ -81,7 +81,10 @@ def test_gateway_keeps_its_conntrack_zones_until_its_recreated_chassis_rejoins_t
 
 @pytest.mark.parametrize(
     "evidence",
-    [Update(sb.HAChassis, EVERY, {"external_ids": {"chassis-name": "hv1"}}), Delete(sb.SBGlobal, EVERY)],
+    [
+        Update(sb.HAChassis, EVERY, {"external_ids": {"chassis-name": "hv1"}}),
+        Update(sb.SBGlobal, EVERY, {"options": {}}),
+    ],
     ids=["member", "empty"],
 )
 @pytest.mark.parametrize("restarts", [False, True])
@@ -92,7 +95,7 @@ def test_gateway_keeps_its_connections_while_ovn_northd_is_down(gateway, evidenc
         gateway.start()
     gateway.run(5 * GRACE_S)
     assert gateway.agent.zones.of and not flushes(gateway)
-    gateway.network(Update(sb.HAChassis, EVERY, {"external_ids": {}}), Delete(sb.SBGlobal, EVERY), COMPILED)
+    gateway.network(Update(sb.HAChassis, EVERY, {"external_ids": {}}), COMPILED)
     gateway.run(GRACE_S)
     assert not gateway.agent.zones.of
 
@@ -118,7 +121,7 @@ PORT = Insert(sb.PortBinding, {"logical_port": "vm", "datapath": Named("d"), "tu
 def far():
     far = Far()
     far.run()
-    commit(far, Delete(sb.SBGlobal, EVERY), COMPILED, *switch(3), PORT)
+    commit(far, COMPILED, *switch(3), PORT)
     far.near.plug("tap", "vm", 1)
     far.run()
     far.switch.heard.clear()

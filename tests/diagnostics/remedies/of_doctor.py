@@ -73,6 +73,12 @@ _DAEMONS = {
         f"options:northd_internal_version=25.09.1-21.5.0-80.10\nnode2# {SET}ovn-match-northd-version=true",
         "applies no changes",
     ),
+    "empty southbound database": _central(
+        f"node1# {SET}ovn-remote=unix:/var/run/ovn/ovnsb_db.sock\n"
+        "node1# ovn-appctl -t ovn-northd pause && ovn-sbctl destroy SB_Global .",
+        "the southbound database is empty",
+        then="node1# ovn-appctl -t ovn-northd resume\nnode1# ovn-sbctl set-connection ptcp:6642",
+    ),
     "stopped ovn-northd": _central("ovn-ctl stop_northd", "ovn-northd does not answer"),
     "paused ovn-northd": _central("ovn-appctl -t ovn-northd pause", "ovn-northd is paused"),
     "late host": _central(
