@@ -14,6 +14,8 @@ from typing import NamedTuple
 
 from pyovn.catalogue.fix import Fix, command
 from pyovn.catalogue.hosts import Host, runs_controller, title_of
+from pyovn.core.listing import some_of
+from pyovn.core.printable import printable
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
 from pyovn.ovsdb.store import Store
@@ -121,6 +123,29 @@ def pin_of(settings: Mapping[str, str]) -> str:
     own = f"{flag}-{HostIds.system_id(settings)}"
     key = own if own in settings else flag
     return key if flag({flag: settings.get(key, "")}) else ""
+
+
+def frozen_by_takeover(roots: Iterable[sb.SBGlobal], all_chassis: Iterable[Host | sb.Chassis]) -> str:
+    """The sentence for pinned hosts, if pyovn's ovn-northd would change the version within its own release; else empty.
+
+    Upstream's ovn-controller compares the whole version. No row shows whether a host is pinned.
+    """
+    version = next((GlobalOptions.northd_internal_version(root.options) for root in roots), "")
+    if version == INTERNAL_VERSION or release_of(version) != OWN_RELEASE:
+        return ""
+    hosts = hosts_of_age(ControllerAge.UNKNOWN, all_chassis)
+    if not hosts:
+        return ""
+    return printable(
+        f"pyovn's ovn-northd changes the version from {version} to {INTERNAL_VERSION}, so upstream's ovn-controller on "
+        f"{some_of(hosts)} applies no more changes if {HostIds.ovn_match_northd_version} is set there"
+    )
+
+
+UNPIN_ADVICE = (
+    f"run `ovs-vsctl remove Open_vSwitch . external_ids {HostIds.ovn_match_northd_version}` on those hosts, "
+    "or replace their ovn-controller"
+)
 
 
 def upgrade_in_copy(southbound: Store) -> list[Operation]:

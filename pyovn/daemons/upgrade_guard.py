@@ -17,9 +17,11 @@ from pyovn.catalogue.fix import Fix, command, line_of, nbctl, setting_fix
 from pyovn.catalogue.releases import (
     OLDEST_NORTHD,
     OWN_RELEASE,
+    UNPIN_ADVICE,
     ControllerAge,
     Release,
     controller_age,
+    frozen_by_takeover,
     hosts_of_age,
     northd_release,
     outdated_controllers,
@@ -152,6 +154,9 @@ class UpgradeGuard:
                 f"ovn-controller on {_listed(unknown_hosts)} may be of OVN {ControllerAge.UNKNOWN.value}. "
                 "This instance goes on, because the Chassis rows of these releases look the same."
             )
+        roots = self._southbound.rows(sb.SBGlobal).values()
+        if problem := frozen_by_takeover(roots, self._southbound.rows(sb.Chassis).values()):
+            warnings.append(f"{problem}. To prevent that, {UNPIN_ADVICE}.")
         for warning in warnings:
             if warning not in self._warnings:
                 log.warning("%s", warning)

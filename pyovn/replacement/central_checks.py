@@ -7,7 +7,9 @@ from pathlib import Path
 
 from pyovn.catalogue.releases import (
     OWN_RELEASE,
+    UNPIN_ADVICE,
     ControllerAge,
+    frozen_by_takeover,
     hosts_of_age,
     northd_release,
     outdated_controllers,
@@ -33,7 +35,10 @@ _KEEP_NORTHD = "keep upstream's ovn-northd and schemas"
 
 def hosts(installation: Installation) -> Iterator[Concern]:
     node = installation.central
-    northd = northd_release(node.rows(sb.SBGlobal, "options"))
+    roots = node.rows(sb.SBGlobal, "options")
+    if problem := frozen_by_takeover(roots, node.all_chassis):
+        yield Concern(problem, UNPIN_ADVICE)
+    northd = northd_release(roots)
     if northd is None or northd >= OWN_RELEASE:
         return
     if names := hosts_of_age(ControllerAge.TOO_OLD, node.all_chassis):

@@ -14,7 +14,7 @@ from pyovn.diagnostics.tools.doctor.findings import (
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.schemas import sb
-from pyovn.schemas.sb_settings import ChassisConfig
+from pyovn.schemas.sb_settings import ChassisConfig, GlobalOptions
 
 
 def own_release(node: Node) -> Fault | None:
@@ -24,16 +24,24 @@ def own_release(node: Node) -> Fault | None:
     if running is None:
         return None
     try:
-        northd = releases.northd_release(node.rows(sb.SBGlobal, "options"))
+        roots = node.rows(sb.SBGlobal, "options")
         pin = releases.pin_of(node.settings)
     except CannotCheck:
         # Another check reports the database that does not answer.
         return None
-    if northd is None or northd == running:
+    northd = releases.northd_release(roots)
+    if northd is None:
         return None
 
-    evidence = f"ovn-controller is of OVN {running}, and ovn-northd {northd} has compiled the logical flows"
     is_pyovn = "pyovn" in version
+    evidence = f"ovn-controller is of OVN {running}, and ovn-northd {northd} has compiled the logical flows"
+    if northd == running:
+        # A pin of upstream's controller also tells the corrections of one release apart.
+        own_number = version.removeprefix("ovn-controller ").split()[0]
+        northd_number = GlobalOptions.northd_internal_version(roots[0].options).partition("-")[0]
+        if is_pyovn or own_number == northd_number:
+            return None
+        evidence = f"ovn-controller has the version {own_number}, and ovn-northd {northd_number}"
     if is_pyovn and (problem := releases.unsupported_northd(northd)):
         return host_fault(problem, evidence, releases.NORTHD_UPGRADE_FIX)
     if running < northd and not is_pyovn:
