@@ -19,6 +19,8 @@ configured.
 """
 EXPIRING = "list-expiring-certificates"
 """The command that prints a line for each of a daemon's certificates that expires within 30 days."""
+SOURCE_RESET = "ovsdb-server/cluster-state-reset"
+"""The command that lets a relay or backup server accept a cluster that was created anew."""
 REVOCATION_FILE = "ovsdb-server/get-revocation-file"
 """The command by which `ovn-ctl remove-host` learns whether a server refuses revoked certificates."""
 CHASSIS_STATUS, CHASSIS_READY, CHASSIS_FAILED = "chassis-status", "ready", "failed: "

@@ -12,6 +12,7 @@ from dataclasses import replace as with_fields
 from itertools import count
 
 from pyovn.core.machine import NEVER
+from pyovn.core.management import SOURCE_RESET
 from pyovn.core.transport import Transport
 from pyovn.daemons.endpoints import Endpoints
 from pyovn.daemons.link import Link, remotes_of
@@ -244,6 +245,7 @@ class DatabaseServer:
             offer.leave_source()
             offer.source = self._new_source(offer.name, config)
             if offer.source is not None:
+                offer.source.replica.reset_command = SOURCE_RESET
                 offer.link = Link(self._network, offer.source)
                 offer.link.read_size = SOURCE_READ_SIZE
                 self._network.loop.add(offer.link)

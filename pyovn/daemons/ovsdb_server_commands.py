@@ -9,7 +9,7 @@ from dataclasses import asdict, dataclass, field
 from operator import attrgetter
 from typing import Any, Protocol
 
-from pyovn.core.management import REMOTE_ERRORS, CommandError, Commands, Later
+from pyovn.core.management import REMOTE_ERRORS, SOURCE_RESET, CommandError, Commands, Later
 from pyovn.daemons.dbserver import DatabaseServer, Offer
 from pyovn.daemons.process import DaemonProcess
 from pyovn.ovsdb.data.condition import ATTRIBUTE
@@ -232,6 +232,13 @@ class ServerCommands:
         self.databases.configure(Configuration(wanted, now.remotes))
         return self._done()
 
+    def reset_cluster_state(self, words: list[str]) -> str:
+        """Accept sources whose data is older than the copy."""
+        for offer in self._offers():
+            if offer.source is not None:
+                offer.source.replica.reset_cluster_state()
+        return ""
+
     def set_excluded(self, words: list[str]) -> str:
         """Exclude tables from replication."""
         try:
@@ -363,6 +370,7 @@ def register(commands: Commands, server_commands: ServerCommands) -> None:
     offer("ovsdb-server/reload", server_commands.reload_file)
     offer("ovsdb-server/compact", server_commands.compact, usage="", max_args=1)
     offer("ovsdb-server/reconnect", server_commands.reconnect)
+    offer(SOURCE_RESET, server_commands.reset_cluster_state)
     offer("ovsdb-server/sync-status", server_commands.sync_status)
     offer("ovsdb-server/get-db-storage-status", server_commands.storage_status, usage="DB", min_args=1, max_args=1)
     offer("ovsdb-server/disable-monitor-cond", server_commands.disable_conditions)

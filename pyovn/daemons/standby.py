@@ -95,7 +95,10 @@ def offer_cluster_reset(commands: Commands, stores: Mapping[str, object]) -> Non
     After it, the daemon accepts a cluster that was re-created or restored.
     """
     for name, store in stores.items():
-        commands.register(f"{name}-cluster-state-reset", partial(_reset, store))
+        command = f"{name}-cluster-state-reset"
+        commands.register(command, partial(_reset, store))
+        if isinstance(store, Replica):
+            store.reset_command = command
 
 
 def _reset(store: object, _words: Sequence[str]) -> str:

@@ -81,6 +81,9 @@ _DATABASES = {
     ),
     "ovsdb-server/set-active-ovsdb-server-probe-interval": "Set a backup's inactivity probe interval, in milliseconds.",
     "ovsdb-server/set-relay-source-probe-interval": "Set a relay's inactivity probe interval, in milliseconds.",
+    "ovsdb-server/cluster-state-reset": (
+        "Let a relay or backup accept a cluster whose data is older than its copy, as after a restore."
+    ),
     "ovsdb-server/disable-monitor-cond": (
         "Support only the monitors of RFC 7047, to test how clients work with an old server."
     ),

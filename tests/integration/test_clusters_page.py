@@ -7,7 +7,7 @@ import pytest
 
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb
-from tests.docs.steps import play
+from tests.docs.steps import play, steps
 from tests.integration.needs import OVSDB_SERVER, need
 from tests.integration.network import network
 from tests.waiting import PATIENCE_S, eventually
@@ -79,3 +79,46 @@ def test_commands_of_the_clusters_guide_succeed_and_raise_no_alarm(tmp_path):
     assert "Converting the cluster's OVN_Northbound" in upgraded
     assert upgraded.split()[-1] == schema_of(nb).version
     assert all(f"at tcp:{MACHINES[name]}:6643)" in status for name in ("central1", "central2", "central3"))
+
+
+def has_port(net, remote, port):
+    ports = run(net, "relay", f"ovn-sbctl --no-leader-only --timeout=5 --db={remote} list Port_Binding || true")
+    return port in ports
+
+
+def test_relay_and_host_follow_a_cluster_that_is_recovered_without_a_majority(tmp_path):
+    need(OVSDB_SERVER)
+    members = ",".join(f"tcp:192.0.2.{number}:6642" for number in (1, 2, 3))
+    centrals = ("central1", "central2", "central3")
+    with network(tmp_path) as net:
+        net.run("underlay", *(f"node {name} {address}" for name, address in MACHINES.items()))
+        follow(net, "docs/guides/high-availability.md", "Standbys, backup servers and relays")
+        follow(net, PAGE, "Create the cluster", "Connect the clients")
+        run(net, "relay", f"ovn-ctl start_sb_relay_ovsdb --db-sb-relay-remote={members}")
+        run(
+            net, "central1", "for n in $(seq 30); do ovn-sbctl --no-leader-only set SB_Global . external_ids:n=$n; done"
+        )
+        relay = f"unix:{net.folder}/run/relay/ovnsb_relay_db.sock"
+        eventually(lambda: has_port(net, relay, "vm3"))
+
+        for name in centrals:
+            run(net, name, "ovn-ctl stop_northd; mkdir moved; mv ovn?b_db.db moved")
+        run(
+            net,
+            "central1",
+            "for db in ovnnb_db.db ovnsb_db.db; do ovsdb-tool cluster-to-standalone $db moved/$db; done",
+        )
+        follow(net, PAGE, "Create the cluster")
+        start_northd = steps(PAGE, "Connect the clients")[0]
+        run(net, "central1", start_northd.command.replace("vm3", "vm4"))
+
+        def fixes():
+            return run(net, "relay", "pyovn doctor || true")
+
+        eventually(lambda: "ovnsb_relay_db.ctl ovsdb-server/cluster-state-reset" in fixes())
+        for log in ("relay/ovsdb-server-sb-relay.log", "host1/ovn-controller.log"):
+            assert re.search(r"\|WARN\|.*stale data.*cluster-state-reset", (net.folder / "run" / log).read_text())
+
+        follow(net, PAGE, "Recovering without a majority")
+        eventually(lambda: has_port(net, relay, "vm4"))
+        eventually(lambda: run(net, "host1", "ovn-appctl -t ovn-controller chassis-status") == "ready\n")

@@ -11,6 +11,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from pyovn.core.management import Commands
+from pyovn.daemons.standby import offer_cluster_reset
 from pyovn.ovsdb.client.copy import Copy, Interest
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.engine.database import Database
@@ -317,6 +319,23 @@ def test_client_disconnects_from_a_cluster_member_that_is_stale_or_cut_off_from_
     commit(own, Update(own.classes["Database"], where, status))
     wire.run()
     assert wire.replica.connected is stays
+
+
+def test_stale_cluster_gets_one_warning_that_names_the_command_to_accept_it(caplog):
+    server = new_server(empty_database())
+    own = server.databases["_Server"].database
+    commit(own, Update(own.classes["Database"], EVERY, {"index": 7}))
+    wire = Wire(Replica(nb, ["unix:a"]), {"unix:a": server})
+    commands = Commands()
+    offer_cluster_reset(commands, {"nb": wire.replica})
+    wire.run()
+    commit(own, Update(own.classes["Database"], EVERY, {"index": 2}))
+    wire.run(60)
+    (warning,) = (record.message for record in caplog.records if record.levelname == "WARNING")
+    assert "stale data" in warning and "nb-cluster-state-reset" in warning and not wire.replica.connected
+    commands.call("nb-cluster-state-reset", [])
+    wire.run(10)
+    assert wire.replica.connected
 
 
 def test_client_disconnects_from_an_unresponsive_server() -> None:

@@ -117,6 +117,8 @@ class Replica:
         self.reconnect = Reconnect(list(remotes), probe_interval_s)
         self.first_patience = 1
         """The least factor for the probe interval while the first rows are awaited; see `MAX_PATIENCE`."""
+        self.reset_command = ""
+        """The daemon's management command that calls `reset_cluster_state`, for the log."""
         self.epoch = 0
         self._not_server = not_server
         self._owns_lock = False
@@ -129,6 +131,8 @@ class Replica:
         self._is_downloading = False
         self._watching = False
         self._known_index = 0
+        self._stale_remotes: set[str] = set()
+        """The remotes that were reported for their older data, since the last time that a server was accepted."""
         self._offers: dict[str, dict[str, Any]] = {}
         self._replies: dict[int, Then] = {}
         self._in_flight: dict[int, tuple[Pending, list[Operation], int]] = {}
@@ -413,9 +417,20 @@ class Replica:
         index = server.get("index")
         if type(index) is int:
             if index < self._known_index:
+                self._warn_of_stale_data()
                 return "behind another server of its cluster"
             self._known_index = index
+            self._stale_remotes.clear()
         return ""
+
+    def _warn_of_stale_data(self) -> None:
+        remote = self.reconnect.remote
+        if remote in self._stale_remotes:
+            return
+        self._stale_remotes.add(remote)
+        remedy = f"send {self.reset_command} to this daemon with ovn-appctl" if self.reset_command else "restart"
+        message = "%s: the %s server has stale data, and is not used. If its cluster was created anew, %s."
+        log.warning(message, remote, self.name, remedy)
 
     def _on_schema(self, reply: Reply) -> None:
         if reply.error is not None:

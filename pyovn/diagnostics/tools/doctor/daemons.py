@@ -162,7 +162,7 @@ def _daemon_faults(node: Node) -> Iterator[Fault]:
         yield host_fault("ovn-controller is paused", "its debug/status is `paused`", fix)
     elif status != "connected":
         yield _connection_fault(node, status)
-    elif finding := own_release(node) or _wrong_certificate(node):
+    elif finding := _empty_southbound(node) or own_release(node) or _wrong_certificate(node):
         yield finding
     elif reason := _registration_failure(node):
         fix = command("ovn-ctl", "join", advice="with the corrected settings")
@@ -171,6 +171,21 @@ def _daemon_faults(node: Node) -> Iterator[Fault]:
         yield from _refused_rows(node, "ovn-controller")
         if not node.locks_out_controller:
             yield from _late_hosts(node, [HostIds.system_id(node.settings)], restart("controller"))
+
+
+def _empty_southbound(node: Node) -> Fault | None:
+    try:
+        if node.rows(sb.SBGlobal, "options"):
+            return None
+    except CannotCheck:
+        # Another check reports the database that does not answer.
+        return None
+    advice = "ovn-northd must fill the database; do not run `ovn-sbctl init`, after which all hosts remove their flows"
+    return host_fault(
+        "ovn-controller keeps its old flows and applies no changes, because the southbound database is empty",
+        "that database has no SB_Global row",
+        command("ovn-appctl", "-t", "ovn-northd", "status", host="the central node", advice=advice),
+    )
 
 
 def _connection_fault(node: Node, status: str) -> Fault:
@@ -185,7 +200,7 @@ def _connection_fault(node: Node, status: str) -> Fault:
     problem = f"ovn-controller is not connected to the southbound database {remote}"
     evidence = f"its connection-status is `{status}`; {error or 'the database answers this command'}"
     require_access(error, evidence)
-    if finding := _older_cluster(node, "ovn-controller", "sb", problem):
+    if finding := older_cluster(node, "ovn-controller", "sb-cluster-state-reset", problem):
         return finding
     if tls_fault:
         cause, fix = tls_fault
@@ -227,15 +242,18 @@ def _tls_fault(files: Mapping[str, str], error: CannotCheck) -> tuple[str, Fix] 
     return None
 
 
-def _older_cluster(node: Node, daemon: str, short: str, problem: str) -> Fault | None:
-    """The finding for a disconnected daemon that rejects a server because it has already seen newer data."""
+def older_cluster(node: Node, daemon: str, reset: str, problem: str, target: str = "") -> Fault | None:
+    """The finding for a disconnected daemon that rejects a server because it has already seen newer data.
+
+    `reset` is the management command that ends this, and `target` the control socket if the name is not enough.
+    """
     if not (lines := _OLDER_DATA.findall(node.recent_log(daemon))):
         return None
     fix = command(
         "ovn-appctl",
         "-t",
-        daemon,
-        f"{short}-cluster-state-reset",
+        target or daemon,
+        reset,
         advice="if you recreated the cluster; else run pyovn doctor on its members",
     )
     return host_fault(
@@ -418,7 +436,8 @@ def _northd_connections(node: Node) -> Iterator[Fault]:
             option = f"--ovn-northd-{short}-db=" + Blank("REMOTES")
             fix = with_its_options("restart_northd", option, advice="for a cluster, list all members")
             problem = f"ovn-northd is not connected to the {name} database"
-            yield _older_cluster(node, "ovn-northd", short, problem) or host_fault(problem, evidence, fix)
+            reset = f"{short}-cluster-state-reset"
+            yield older_cluster(node, "ovn-northd", reset, problem) or host_fault(problem, evidence, fix)
 
 
 def local_northd(node: Node) -> Fault | None:

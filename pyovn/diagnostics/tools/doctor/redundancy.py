@@ -11,6 +11,7 @@ from typing import NamedTuple
 from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import Blank, chained, line_of
 from pyovn.diagnostics.model.network.words import command
+from pyovn.diagnostics.tools.doctor.daemons import older_cluster
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
     unanswered,
@@ -171,14 +172,25 @@ def replication(node: Node) -> Iterator[Fault]:
                 "--db-sb-relay-remote=" + Blank("REMOTES"),
                 advice=f"with its other options, {advice}",
             )
-            yield host_fault(f"the relay is not connected to its source {source}".strip(), copy.failure, fix)
+            problem = f"the relay is not connected to its source {source}".strip()
+            yield _refused_source(node, copy, problem) or host_fault(problem, copy.failure, fix)
         else:
             short = _SHORT[copy.database]
             problem = (
                 f"the backup server of {copy.database} does not replicate, so a failover would lose the latest changes"
             )
-            yield host_fault(
+            yield _refused_source(node, copy, problem) or host_fault(
                 problem,
                 copy.failure,
                 command("ovn-ctl", f"demote_ovn{short}", f"--db-{short}-sync-from-addr=" + Blank("IP"), advice=advice),
             )
+
+
+def _refused_source(node: Node, copy: Copy, problem: str) -> Fault | None:
+    """The finding for a copy whose source has older data. Upstream's server has no command that accepts it."""
+    # Import late, because the module loads slowly.
+    from pyovn.core.management import SOURCE_RESET
+
+    if SOURCE_RESET not in node.reply(copy.daemon, "list-commands"):
+        return None
+    return older_cluster(node, copy.daemon, SOURCE_RESET, problem, node.control_socket(copy.daemon))
