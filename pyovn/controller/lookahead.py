@@ -69,13 +69,22 @@ class Lookahead:
         """The hints that are in the engine, by `_identity`."""
         self._explored: set[str] = set()
         """The datapaths that the last search has entered."""
-        self._refused_in = -1
-        """The number of the last connection on which a search has failed."""
+        self.is_refused = False
+        """Whether the server that answered last lacks the extension, as upstream's does."""
+        self.searches = 0
+        self._asked_in = -1
+        """The number of the connection on which the last search was sent."""
+
+    def test_server(self) -> None:
+        """Find out whether the server of this connection has the extension, unless that is known."""
+        store = self._store
+        if isinstance(store, Replica) and store.connected and store.epoch != self._asked_in:
+            self._search(store, Search((), (), {}, MANY))
 
     def ask(self, clauses: Iterable[Clause]) -> None:
         """Search from the monitor clauses that are about to be sent."""
         store = self._store
-        if not isinstance(store, Replica) or not store.connected or store.epoch == self._refused_in:
+        if not isinstance(store, Replica) or not store.connected or (self.is_refused and store.epoch == self._asked_in):
             return
         unexplored = filter(self._is_unexplored, clauses)
         starts = sorted((_NUMBERS[clause.table.__table__, clause.column], str(clause.value)) for clause in unexplored)
@@ -83,21 +92,27 @@ class Lookahead:
             return
 
         columns = {table.__table__: names for table, names in COLUMNS.items()}
-        search = Search(LOOKUPS, tuple(starts), columns, MANY)
-        params = [store.name, msgspec.to_builtins(search)]
-        store.forward(METHOD, params, lambda reply: self._receive(reply, store.epoch))
+        self._search(store, Search(LOOKUPS, tuple(starts), columns, MANY))
+
+    def _search(self, store: Replica, search: Search) -> None:
+        self._asked_in = store.epoch
+        self.searches += 1
+        store.forward(METHOD, [store.name, msgspec.to_builtins(search)], self._receive)
 
     def _is_unexplored(self, clause: Clause) -> bool:
         if (clause.table.__table__, clause.column) not in _NUMBERS or clause.value in self._explored:
             return False
         return clause.column != "logical_port" or not self._db.find(sb.PortBinding, "logical_port", clause.value)
 
-    def _receive(self, reply: Reply, epoch: int) -> None:
+    def _receive(self, reply: Reply) -> None:
+        if not self._store.connected:
+            return
+        self.is_refused = False
         try:
             tables = msgspec.convert(reply.result, dict[str, dict[str, dict[str, Any]]])
             self._received = [row for table in COLUMNS for row in _decode_rows(table, tables.get(table.__table__, {}))]
         except (msgspec.ValidationError, OvsdbError):
-            self._refused_in = epoch
+            self.is_refused = True
 
     def add_hints(self) -> None:
         """Add the rows of the last search that the replica lacks."""

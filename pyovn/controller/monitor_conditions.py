@@ -45,7 +45,7 @@ from pyovn.controller.needs import (
     ports_of_group,
     wider,
 )
-from pyovn.controller.ref_chassis import IN_PARTS, PARTS, InParts, own_groups
+from pyovn.controller.ref_chassis import IN_PARTS, PARTS, WHOLE_COLUMN, InParts, WholeColumn, own_groups
 from pyovn.controller.sequence_numbers import without_sequence_numbers
 from pyovn.controller.subscription import Subscription
 from pyovn.core.machine import NEVER
@@ -140,8 +140,8 @@ class MonitorConditions:
 
     @property
     def asked(self) -> int:
-        """The number of condition changes that were sent."""
-        return self._subscription.requests
+        """The number of condition changes and searches that were sent."""
+        return self._subscription.requests + self._lookahead.searches
 
     @property
     def is_complete(self) -> bool:
@@ -187,7 +187,8 @@ class MonitorConditions:
             self.reconnections += 1
         self._is_cut_off = self._store.synced and not is_connected
 
-        has_input = changes or host_changes or is_answered or (arrived and not self.met)
+        has_other_server = self._follow_server()
+        has_input = changes or host_changes or is_answered or has_other_server or (arrived and not self.met)
         is_quiet = is_connected and not has_input and not self._subscription.can_ask
         if is_quiet and now < self._quiet_until:
             if arrived:
@@ -206,6 +207,16 @@ class MonitorConditions:
             return released
         parts, self._parts = self._parts, []
         return [*parts, *released]
+
+    def _follow_server(self) -> bool:
+        """Choose how to copy `ref_chassis` from this kind of server; returns whether the choice has changed."""
+        if self._monitors_all:
+            self._lookahead.test_server()
+        old = self._db.get(WholeColumn, WHOLE_COLUMN)
+        new = WholeColumn() if self._monitors_all and self._lookahead.is_refused else None
+        if new != old:
+            self._db.feed([Fact(WholeColumn, WHOLE_COLUMN, old, new)])
+        return new != old
 
     def _next_narrowing(self) -> float:
         """The time at which the first widened condition expires."""

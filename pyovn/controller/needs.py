@@ -27,7 +27,7 @@ from pyovn.controller.host.settings import chassis_name
 from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
 from pyovn.controller.lflow.variables import expand_variables
-from pyovn.controller.ref_chassis import ListingGroup, OwnGroup, own_groups
+from pyovn.controller.ref_chassis import WHOLE_COLUMN, ListingGroup, OwnGroup, WholeColumn, own_groups
 from pyovn.ovsdb.row import Table, tables_of
 from pyovn.query import Engine, each, index, query, some
 from pyovn.schemas import sb
@@ -329,6 +329,9 @@ NEEDS = each(
 
 
 def _ref_chassis_needs(db: Engine, _: str) -> Iterator[Need]:
+    if db.get(WholeColumn, WHOLE_COLUMN):
+        yield NOBODY, all_rows(OwnGroup)
+        return
     if chassis := chassis_ref(db):
         yield _including(NOBODY, ListingGroup, "ref_chassis", chassis)
     yield from (_equal(NOBODY, OwnGroup, "_uuid", group) for group in own_groups(db))

@@ -5,6 +5,9 @@ needs the group's whole list. Any other host needs to know only whether it is in
 different columns for different rows, nor gain columns later. So the main monitor leaves out the column, and two further
 monitors of the table deliver the classes below.
 
+With `ovn-monitor-all` on upstream's server, `OwnGroup` has all groups instead, and `ListingGroup` none. That server
+composes an update once for all monitors without conditions, but once for each other monitor.
+
 The three monitors are updated in separate messages, and a new member gets the list a round trip after the group.
 `binding/ha.py` keeps BFD sessions and gateway ports as they are until the rows agree.
 """
@@ -31,7 +34,7 @@ class ListingGroup(Table, table="HA_Chassis_Group"):
 
 
 class OwnGroup(Table, table="HA_Chassis_Group"):
-    """A group of which this host is a member."""
+    """A group of which this host is a member, or any group while the fact `WholeColumn` exists."""
 
     ref_chassis: tuple[Ref[Any], ...]
 
@@ -55,6 +58,15 @@ class InParts(NamedTuple):
 
 
 IN_PARTS = "in parts"
+
+
+class WholeColumn(NamedTuple):
+    """This fact exists, for the monitor conditions only, while the host should copy the column of all groups."""
+
+    is_on: bool = True
+
+
+WHOLE_COLUMN = "whole column"
 
 
 def own_groups(db: Engine) -> Iterator[str]:
@@ -90,5 +102,5 @@ def _if_incomplete(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
             yield "", group
 
 
-DISAGREEING = index((ListingGroup, _if_unknown), (InParts, _if_incomplete))
+DISAGREEING = index((ListingGroup, _if_unknown), (OwnGroup, _if_unknown), (InParts, _if_incomplete))
 """Under the key "", the groups about which the monitors do not agree yet."""

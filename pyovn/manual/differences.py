@@ -144,7 +144,8 @@ _PARTS = (
     Entry(
         "The host is not a member of an HA chassis group",
         "Does not download the group's `ref_chassis`. "
-        "Each host therefore has three monitors of the southbound database.",
+        "A host therefore has two or three monitors of the southbound database. With `ovn-monitor-all` on upstream's "
+        "`ovsdb-server`, it does download the column, because that costs this server less.",
     ),
     Entry("A packet has a wrong IP version or length", "Sends no reply."),
     Entry(

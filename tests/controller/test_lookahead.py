@@ -2,6 +2,8 @@
 receives.
 """
 
+from unittest.mock import patch
+
 import pytest
 
 from pyovn.controller.needs import MANY
@@ -12,6 +14,11 @@ from pyovn.ovsdb.serving import request
 from pyovn.schemas import nb, sb
 from tests.controller.test_monitor_conditions import Far, Remote, binding_of, commit, has_flow, new_router, omniscient
 from tests.northd.stores import Pair
+
+
+def without_extension():
+    """During the block, servers lack `look_ahead`, as upstream's does."""
+    return patch.dict(request.METHODS, look_ahead=None)
 
 
 def router_link(name, number, **columns):

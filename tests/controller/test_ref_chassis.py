@@ -2,15 +2,18 @@
 from that.
 """
 
+from contextlib import nullcontext
+
 import pytest
 
-from pyovn.controller.ref_chassis import OwnGroup
+from pyovn.controller.ref_chassis import PARTS, ListingGroup, OwnGroup
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Named, Update, by_uuid
 from pyovn.ovsdb.protocol.jsonrpc import Framer
 from pyovn.ovsdb.serving import request
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.vswitch_settings import HostIds, PortIds
 from tests.controller.host import database
+from tests.controller.test_lookahead import without_extension
 from tests.controller.test_monitor_conditions import Remote
 from tests.ovsdb.wires import new_server
 
@@ -104,14 +107,49 @@ class Site(Remote):
         return tuple(row.chassis for row in self.sb.rows(sb.PortBinding).values()) == self.refs(["hv1"])
 
 
-@pytest.fixture(params=["conditions", "monitor-all"])
+@pytest.fixture(params=["conditions", "monitor-all", "monitor-all on upstream's server"])
 def site(request):
-    made = Site()
-    if request.param == "monitor-all":
-        made.monitor_all()
-    return made
+    with without_extension() if "upstream" in request.param else nullcontext():
+        made = Site()
+        if "monitor-all" in request.param:
+            made.monitor_all()
+        yield made
 
 
+def monitors(site):
+    """The classes whose monitors the server has for this host, besides the main one."""
+    (session,) = site.server.sessions.values()
+    return {part for part in PARTS if part.__name__ in repr(list(session.watches))}
+
+
+def test_compute_host_shares_all_its_updates_with_others_on_a_server_that_caches_only_those_without_conditions():
+    site = Site()
+    site.monitor_all()
+    site.group(["gw1", "gw2"], {"hv1", *COMPUTES})
+    assert monitors(site) == {ListingGroup}
+    with without_extension():
+        site.wire.cut()
+        site.run(30)
+        assert monitors(site) == {OwnGroup} and len(site.replica.rows(OwnGroup)) == 1
+    site.wire.cut()
+    site.history[:] = site.history[[sessions for sessions, _ in site.history].index(GATEWAYS) :]
+    site.run(30)
+    assert monitors(site) == {ListingGroup} and not site.replica.rows(OwnGroup)
+    assert all(sessions == GATEWAYS for sessions, _ in site.history)
+
+
+def test_compute_host_has_the_right_sessions_on_a_server_without_conditional_monitors():
+    site = Site()
+    site.server.conditional = False
+    site.start()
+    site.run(30)
+    site.group(["gw1", "gw2"], COMPUTES)
+    assert site.sessions == set()
+    site.list_hosts({"hv1"})
+    assert site.sessions == GATEWAYS
+
+
+@pytest.mark.parametrize("site", ["conditions", "monitor-all"], indirect=True)
 def test_compute_host_learns_only_whether_it_is_listed(site):
     site.received = b""
     site.group(["gw1", "gw2"], COMPUTES)
@@ -169,10 +207,11 @@ def test_all_monitors_resume_after_a_cut(site):
     site.group(["hv1", "gw1"], COMPUTES)
     copied = request.COPIED.count
     resumed = request.RESUMED.count
+    count = 1 + len(monitors(site))
     site.wire.cut()
     site.list_hosts({"c1"})
     site.run(20)
-    assert (request.COPIED.count - copied, request.RESUMED.count - resumed) == (0, 3)
+    assert (request.COPIED.count - copied, request.RESUMED.count - resumed) == (0, count)
     assert site.sessions == {"gw1", "c1"}
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
+from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import Copying
 from pyovn.ovsdb.data.schema import DatabaseSchema
 from pyovn.ovsdb.engine.history import NO_TRANSACTION
@@ -33,7 +34,9 @@ class Monitor:
     unapplied: set[str] = field(default_factory=set)
     """The tables whose conditions have changed since the last request."""
     is_changing: bool = False
-    """Whether a change of conditions is in flight."""
+    """Whether a change of conditions is in flight, or the start or cancellation that stands for one."""
+    is_open: bool = False
+    """Whether the monitor was requested on this connection, and not canceled."""
 
     @property
     def method(self) -> str:
@@ -42,7 +45,12 @@ class Monitor:
     @property
     def conditions_applied(self) -> bool:
         # A server without conditional monitors sends every row, so there are no conditions to wait for.
-        return not (self.unapplied or self.is_changing) or self.method == "monitor"
+        return not self.is_changing and (not self.unapplied or self.method == "monitor")
+
+    @property
+    def selects_rows(self) -> bool:
+        """Whether any row could meet the conditions."""
+        return any(interest.where != () for interest in self.copy.interests.values())
 
     def has_ident(self, ident: Any) -> bool:
         return ident is not None and ident in (self.ident, self.former_ident)
@@ -51,6 +59,7 @@ class Monitor:
         """The parameters for `method`. Raises `OvsdbError` if the copy cannot accept the schema."""
         self.ident = self.first_ident
         self.former_ident = None
+        self.is_open = True
         params = [self.copy.name, self.ident, self.copy.requests(schema, conditional=self.method != "monitor")]
         if self.unapplied:
             # The last transaction id refers to the rows under the old conditions, so all rows must be fetched.
@@ -85,4 +94,9 @@ class Monitor:
     def lose_connection(self) -> None:
         if self.is_changing:
             self.last_transaction = NO_TRANSACTION
-        self.is_changing = False
+        self.is_changing = self.is_open = False
+
+    def drop_rows(self) -> list[Change]:
+        """Empty the copy of a monitor that the server does not have."""
+        self.last_transaction = NO_TRANSACTION
+        return self.copy.replace_all({}, form=FORM[self.method], transaction_id=NO_TRANSACTION)

@@ -90,7 +90,8 @@ class Replica:
     the server has that id, or its schema is incompatible.
 
     A class in `tables` that is not the schema's own selects other rows and columns of the table that it names. It gets
-    a monitor of its own, whose updates arrive separately.
+    a monitor of its own, whose updates arrive separately. That monitor exists only while its conditions can select
+    rows, because upstream's server examines every changed row for every conditional monitor.
     """
 
     def __init__(
@@ -444,11 +445,16 @@ class Replica:
         self._sync_lock()
         for monitor in self._monitors:
             monitor.refusals = 0
-            self._ask_monitor(monitor)
+            if self._is_wanted(monitor):
+                self._ask_monitor(monitor)
         # Send `set_db_change_aware` last. Until then, the server disconnects on a schema conversion, so the schema just
         # fetched cannot become stale unnoticed.
         if self.reconnect.connected:
             self._ask("set_db_change_aware", [True], lambda reply: None)
+
+    def _is_wanted(self, monitor: Monitor) -> bool:
+        # A server without conditional monitors sends all rows or none, so the monitors agree only if all exist.
+        return monitor is self._main or monitor.selects_rows or self._main.method == "monitor"
 
     def _ask_monitor(self, monitor: Monitor) -> None:
         assert self._schema is not None
@@ -458,7 +464,7 @@ class Replica:
             self.refusal = str(error)
             self._disconnect(self.refusal)
             return
-        self._is_downloading = True
+        self._is_downloading = not self._watching
         if not self.synced:
             self.reconnect.patience = max(self.reconnect.patience, self.first_patience)
         self._ask(monitor.method, params, partial(self._on_monitor, monitor))
@@ -472,7 +478,11 @@ class Replica:
             self._disconnect(f"monitor refused: {error_of(reply.error)}")
             return
         self._take_first(monitor, reply.result)
+        monitor.is_changing = False
         if monitor is self._main:
+            for other in self._others.values():
+                if not other.is_open:
+                    self._changes += other.drop_rows()
             self.refusal = ""
             self.reconnect.patience = 1
             self._is_downloading = False
@@ -600,7 +610,7 @@ class Replica:
 
     def _monitor_named(self, ident: Any) -> Monitor | None:
         for monitor in reversed(self._monitors):
-            if monitor.has_ident(ident):
+            if monitor.is_open and monitor.has_ident(ident):
                 return monitor
         return None
 
@@ -629,9 +639,27 @@ class Replica:
     def _send_conditions(self) -> None:
         if not self._watching or self._schema is None:
             return
+        unwanted = []
         for monitor in self._monitors:
-            if monitor.unapplied and (params := monitor.change(self._schema, self._next_id)):
+            if monitor.is_changing or (monitor.is_open and not monitor.unapplied):
+                continue
+            if not self._is_wanted(monitor):
+                unwanted.append(monitor)
+            elif not monitor.is_open:
+                monitor.is_changing = True
+                self._ask_monitor(monitor)
+            elif params := monitor.change(self._schema, self._next_id):
                 self._ask("monitor_cond_change", params, partial(self._on_conditions, monitor))
+        # Cancel last, so that rows which pass from one monitor to another are never missing from both.
+        for monitor in unwanted:
+            monitor.unapplied.clear()
+            if monitor.is_open:
+                monitor.is_changing = True
+                self._ask("monitor_cancel", [monitor.ident], partial(self._on_canceled, monitor))
+
+    def _on_canceled(self, monitor: Monitor, _reply: Reply) -> None:
+        monitor.is_changing = monitor.is_open = False
+        self._changes += monitor.drop_rows()
 
     def _on_conditions(self, monitor: Monitor, reply: Reply) -> None:
         if reply.error is None:
