@@ -22,6 +22,7 @@ from pyovn.core.management import UNUSABLE_FLOWS, CommandError
 from pyovn.core.tls_settings import TlsSettings
 from pyovn.daemons.expiry import ExpiryWatch
 from pyovn.daemons.flow_comparison import FlowComparer
+from pyovn.daemons.packet_descriptions import PacketDescriber
 from pyovn.daemons.process import DaemonProcess, SwitchSession
 from pyovn.daemons.standby import offer_cluster_reset, offer_left_out
 from pyovn.logical.lexer import LogicalError
@@ -169,9 +170,13 @@ def southbound_interests() -> dict[type, Interest]:
     """Upstream's ovsdb-server gives clients with the same columns one monitor, and crashes if a condition adds `_uuid`
     to a monitor that is in use. So every host names `_uuid` from the start, and leaves out an unused column in order to
     share its monitor only with hosts.
+
+    The flows' `external_ids` are left out too. No flow depends on them, and an upgrade of ovn-northd rewrites them all.
     """
     wanted: dict[type, Interest] = dict.fromkeys(tables_of(sb).values(), Interest())
     wanted |= dict.fromkeys((sb.DatapathBinding, sb.PortBinding), Interest(by_uuid=True))
+    flow_columns = tuple(name for name in sb.LogicalFlow.__columns__ if name != "external_ids")
+    wanted[sb.LogicalFlow] = Interest(columns=flow_columns)
     return wanted | {sb.RBACRole: Interest(columns=("name",))} | ref_chassis.INTERESTS
 
 
@@ -207,24 +212,9 @@ def setup(process: DaemonProcess) -> Controller:
         "inject-pkt", lambda words: _inject(machine, words[0]), min_args=1, max_args=1, usage="MICROFLOW"
     )
     process.commands.register(UNUSABLE_FLOWS, lambda _: "".join(f"{line}\n" for line in unusable_flows(machine.db)))
-    offer_observe(process, machine)
+    PacketDescriber(process, machine).register()
     FlowComparer(process, machine.switch, lambda: agent.bridge_remote).register()
     return machine
-
-
-def offer_observe(process: DaemonProcess, machine: Controller) -> None:
-    """Register the command that describes packets for `pyovn observe`.
-
-    Its modules are imported on the first request.
-    """
-    flows: dict[int, str] = {}
-
-    def answer(words: list[str]) -> str:
-        from pyovn.diagnostics.tools.observe.describe import reply
-
-        return reply(machine.db, flows, words[0])
-
-    process.commands.register("pyovn/observe", answer, min_args=1, max_args=1, usage="REQUEST")
 
 
 def overriding_name(process: DaemonProcess) -> str:

@@ -9,8 +9,10 @@ import pytest
 from pyovn.controller.ref_chassis import PARTS
 from pyovn.daemons.ovn_controller import southbound_interests
 from pyovn.ovsdb.client.copy import Copy, Interest
+from pyovn.ovsdb.operation import EVERY, Update
 from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.schemas import sb
+from tests.controller.test_monitor_conditions import Far, commit
 
 
 def requests(interests):
@@ -32,3 +34,14 @@ def test_columns_differ_from_those_of_a_client_that_monitors_everything():
     both = requests(southbound_interests()), requests(dict.fromkeys(tables_of(sb).values(), Interest()))
     own, other = ({table: request["columns"] for table, (request,) in each.items()} for each in both)
     assert own != other
+
+
+def test_host_receives_nothing_when_only_the_external_ids_of_its_flows_change():
+    far = Far()
+    far.run()
+    far.near.plug("tap", "vm-a", 5)
+    far.run()
+    assert far.copied
+    commit(far, Update(sb.LogicalFlow, EVERY, {"external_ids": {"source": "northd.c:1"}}))
+    far.wire.run(0.1)
+    assert far.replica.take_changes() == []

@@ -9,12 +9,14 @@ from functools import partial
 from pyovn.cli.client import CommandError
 from pyovn.cli.observe import INTERVAL_S, USAGE, Observation, ObserveHost
 from pyovn.core.management import CommandError as Refused
+from pyovn.core.management import Later
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
 from pyovn.lab.unix.shell import Outcome
 from pyovn.lab.unix.shell.jobs import Job
 
 HINT = "pyovn observe: runs in the background; `fg` stops it and shows its output\n"
+TIMEOUT_S = 5.0
 
 
 def observe(run: NodeRun) -> int:
@@ -62,8 +64,13 @@ def _ask(node: Node, name: str, words: Sequence[str]) -> str:
     if not daemon.running:
         raise CommandError(f"{name} does not answer: it is not running")
     try:
-        reply = str(daemon.process.commands.call(words[0], list(words[1:])))
+        reply = daemon.process.commands.call(words[0], list(words[1:]))
     except Refused as error:
         raise CommandError(f"{name}: {error}") from None
     daemon.ring()
-    return reply
+    if not isinstance(reply, Later):
+        return reply
+    world = node.world
+    if not world.run_until(lambda: reply.done, world.now + TIMEOUT_S) or reply.problem:
+        raise CommandError(f"{name}: {reply.problem or 'no answer'}")
+    return reply.text

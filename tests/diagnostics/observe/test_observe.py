@@ -8,6 +8,7 @@ import re
 import pytest
 
 from pyovn.lab import load
+from pyovn.ovsdb.store import Pending
 from pyovn.vswitch.sampling.observers import HOST_RATE, LEASE_S, PORT_RATE
 
 pytestmark = pytest.mark.long
@@ -342,3 +343,17 @@ def test_flood_with_forged_addresses_does_not_hide_the_drops_of_other_ports(net,
 
     lines = "\n".join(seen(net, flood_and_send, "--dropped"))
     assert "db1 → 8.8.8.8  udp/9" in lines and "not shown" in lines
+
+
+@pytest.mark.parametrize("failure", ["disconnected", "hung"])
+def test_host_names_the_acl_without_its_southbound_server(net, failure):
+    net.must("node1", f"ovn-nbctl --wait=hv {DROP_5432}")
+    net.must("node1", "pyovn observe &")
+    southbound = net.nodes["node1"].ovn_controller.machine.sb.store
+    if failure == "disconnected":
+        net.must("node1", "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=tcp:192.168.0.1:6649")
+    else:
+        southbound.transact = lambda operations: Pending()
+    send(net, "tcp.dst == 5432")()
+    net.wait(4)
+    assert "ACL to-lport 1000 of switch db" in net.must("node1", "fg")

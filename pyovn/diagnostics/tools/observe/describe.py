@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import cache, partial
 
 from msgspec import DecodeError, json
@@ -17,48 +17,70 @@ from pyovn.diagnostics.tools.observe.ends import Directory, name_of
 from pyovn.diagnostics.tools.observe.event import Described, DescribeReply, DescribeRequest, End, Explanation, Sampled
 from pyovn.logical.tables import pipeline_of
 from pyovn.logical.uses import action_uses
+from pyovn.logical.version import MATCHING_VERSIONS
+from pyovn.northd.pipeline import Stage
+from pyovn.ovsdb.row import replaced
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMPV6
 from pyovn.query import Engine
 from pyovn.schemas import sb
-from pyovn.schemas.sb_settings import FlowIds
+from pyovn.schemas.sb_settings import FlowIds, GlobalOptions
 
 MAX_COOKIES = 10_000
 _NEIGHBOR_DISCOVERY = range(130, 144)
 """The ICMPv6 types of neighbor discovery and MLD."""
 _ON_PURPOSE = ("acl", "acl-default", "port-security", "disabled")
+_STAGE_NAMES = {(stage.stage_name.startswith("lr_"), stage.pipeline, stage.number): stage.stage_name for stage in Stage}
+"""The stages of this release, by whether they belong to a router, their pipeline and their table."""
+
+FlowExternalIds = Mapping[str, dict[str, str]]
+"""The column `external_ids` of logical flows by their uuids. ovn-controller does not copy it."""
 
 
-def reply(db: Engine, flows: dict[int, str], request: str) -> str:
-    """Describe the packets in `request`, a JSON `DescribeRequest` from `pyovn observe`, and return the JSON
-    `DescribeReply`.
+def parse_request(text: str) -> DescribeRequest:
+    try:
+        return json.decode(text, type=DescribeRequest)
+    except DecodeError as error:
+        raise CommandError(f"not a request of pyovn observe: {error}") from None
+
+
+def matched_flows(db: Engine, flows: dict[int, str], question: DescribeRequest) -> list[str]:
+    """The uuids of the logical flows that the packets have matched.
 
     `flows` caches logical flows by their cookies, which are the first 32 bits of their uuids.
     """
-    try:
-        question = json.decode(request, type=DescribeRequest)
-    except DecodeError as error:
-        raise CommandError(f"not a request of pyovn observe: {error}") from None
     if len(flows) > MAX_COOKIES:
         flows.clear()
     trails = {packet.trail for packet in question.packets}
     cookies = {cookie for trail in trails for table, cookie, _ in trail if cookie and _is_logical(table)}
     if missing := {f"{cookie:08x}" for cookie in cookies if db.get(sb.LogicalFlow, flows.get(cookie, "")) is None}:
         flows |= {int(ref[:8], 16): ref for ref in db.every(sb.LogicalFlow) if ref[:8] in missing}
+    return sorted(flows[cookie] for cookie in cookies if cookie in flows)
+
+
+def reply(db: Engine, flows: dict[int, str], question: DescribeRequest, external_ids: FlowExternalIds) -> str:
+    """Describe the packets as a JSON `DescribeReply`. `matched_flows` must have filled `flows`."""
     directory = Directory(db)
     unknown = [name for name in question.names if not directory.knows(name)]
-    passed = cache(partial(_passed, db, flows, directory))
+    passed = cache(partial(_passed, db, flows, external_ids, directory))
     return json.encode(
         DescribeReply([_describe(db, directory, packet, passed(packet.trail)) for packet in question.packets], unknown)
     ).decode()
 
 
 def _passed(
-    db: Engine, flows: dict[int, str], directory: Directory, trail: Sequence[tuple[int, int, int]]
+    db: Engine,
+    flows: dict[int, str],
+    external_ids: FlowExternalIds,
+    directory: Directory,
+    trail: Sequence[tuple[int, int, int]],
 ) -> list[TraceStep]:
     """The logical flows that a packet has matched.
 
     Empty if the last flow is unknown, so that no earlier flow is blamed wrongly.
     """
+    # Import late, because the command `pyovn observe` loads this module too.
+    from pyovn.controller.lflow.names import is_switch
+
     steps: list[TraceStep] = []
     for _, cookie, key in (each for each in trail if each[1] and _is_logical(each[0])):
         flow = db.get(sb.LogicalFlow, flows.get(cookie, ""))
@@ -66,9 +88,23 @@ def _passed(
         if flow is None or datapath is None:
             steps.clear()
         else:
-            is_router = FlowIds.stage_name(flow.external_ids).startswith("lr_")
+            is_router = not is_switch(db, datapath.uuid)
+            ids = external_ids.get(flow.uuid) or _derived_ids(db, flow, is_router=is_router)
+            flow = replaced(flow, {"external_ids": ids}, flow.version)
             steps.append(TraceStep(flow, f"{'router' if is_router else 'switch'} {name_of(datapath)}"))
     return steps
+
+
+def _derived_ids(db: Engine, flow: sb.LogicalFlow, *, is_router: bool) -> dict[str, str]:
+    """A flow's stage as far as its table shows it, for a host that cannot ask the southbound server.
+
+    Other releases number their stages differently.
+    """
+    from pyovn.controller.network import network_option
+
+    if network_option(db, GlobalOptions.northd_internal_version) not in MATCHING_VERSIONS:
+        return {}
+    return {FlowIds.stage_name: _STAGE_NAMES.get((is_router, flow.pipeline, flow.table_id), "")}
 
 
 def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequence[TraceStep]) -> Described | None:
