@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Protocol
 
@@ -34,6 +34,22 @@ class TlsSettings:
     ssl_ciphers: str = ""
     ssl_ciphersuites: str = ""
     ssl_server_name: str = ""
+    outgoing_private_key: str = ""
+    outgoing_certificate: str = ""
+    outgoing_ca_cert: str = ""
+
+    @property
+    def outgoing(self) -> TlsSettings:
+        """The settings for the connections that this process opens.
+
+        A relay needs a second identity if the servers and the hosts have different CAs.
+        """
+        return replace(
+            self,
+            private_key=self.outgoing_private_key or self.private_key,
+            certificate=self.outgoing_certificate or self.certificate,
+            ca_cert=self.outgoing_ca_cert or self.ca_cert,
+        )
 
     @property
     def authority(self) -> str:
@@ -43,7 +59,8 @@ class TlsSettings:
     @property
     def files(self) -> tuple[str, ...]:
         """The paths of the key and certificate files."""
-        named = (self.private_key, self.certificate, self.authority, self.peer_ca_cert)
+        named: tuple[str, ...] = (self.private_key, self.certificate, self.authority, self.peer_ca_cert)
+        named += (self.outgoing_private_key, self.outgoing_certificate, self.outgoing_ca_cert)
         return tuple(name for name in named if name and name != "none")
 
 

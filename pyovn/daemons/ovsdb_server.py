@@ -37,6 +37,14 @@ OPTIONS = (
     Option(
         "keep-history", help="keep recent changes, so that reconnecting clients receive only those that they missed"
     ),
+    Option(
+        "outgoing-private-key",
+        "required",
+        metavar="FILE",
+        help="use this instead of --private-key for connections to other servers, such as a relay's source",
+    ),
+    Option("outgoing-certificate", "required", metavar="FILE", help="the same for --certificate"),
+    Option("outgoing-ca-cert", "required", metavar="FILE", help="the same for --ca-cert"),
 )
 
 

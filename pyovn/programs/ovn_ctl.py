@@ -76,7 +76,8 @@ On a host:
   renew-host          renew this host's certificates, after renew-central; --db-sb-addr=IP names the central node
 
 Options:
-  --enable                            start_northd, start_controller, join: start it under systemd, now and at every boot
+  --enable                            start_northd, start_controller, start_sb_relay_ovsdb, join: start it under
+                                      systemd, now and at every boot
   --db-sb-create-insecure-remote=yes  let hosts connect by TCP without TLS (port 6642); also --db-nb-... (port 6641)
   --db-nb-addr=IP, --db-nb-port=PORT  the address and port on which the server then listens; also --db-sb-...
   --db-nb-sync-from-addr=IP           run as a backup of the server at this address; also --db-sb-...
@@ -85,10 +86,12 @@ Options:
   --cluster-server=FILE               Open vSwitch's ovsdb-server (default: /usr/sbin/ovsdb-server)
   --no-db-cluster-schema-upgrade      do not upgrade the schema of the cluster
   --db-sb-relay-remote=REMOTES        the servers that a relay copies from
+  --db-sb-relay-config-file=FILE      the relay's sources and listeners instead, as for ovsdb-server --config-file
   --ovn-manage-ovsdb=no               start_northd and stop_northd do not touch the database servers
   --ovn-northd-nb-db=REMOTES          the northbound database for ovn-northd; also --ovn-northd-sb-db
   --ovn-controller-ssl-key=FILE       the private key; also ...-ssl-cert and ...-ssl-ca-cert, and the same
-                                      with --ovn-northd-... and --ovn-nb-db-...
+                                      with --ovn-northd-..., --ovn-nb-db-... and --ovn-sb-relay-db-...
+  --ovn-sb-relay-source-ssl-key=FILE  another key for a relay's connection to its source; also ...-cert and ...-ca-cert
   --encap-ip=IP, --encap-type=TYPE    join: this host's tunnel endpoint, and the tunnel type (default: geneve)
   --timeout=SECONDS                   join: how long to wait for the registration (default: 30); 0 does not wait
   --ovn-controller-system-id=NAME     the chassis name; join stores it
@@ -114,7 +117,7 @@ GROUPS = {"ovsdb": ("nb_ovsdb", "sb_ovsdb"), "ic_ovsdb": ("ic_nb_ovsdb", "ic_sb_
 ROLES = {"ovnnb": "nb", "ovnsb": "sb", "ic_nb": "ic-nb", "ic_sb": "ic-sb"}
 SOUTHBOUND_SERVER = "ovsdb-server-sb"
 """The daemon with which the invitation server (`ovn-ctl invite`) is started and stopped."""
-UNITS = {"northd": "ovn-central", "controller": "ovn-host"}
+UNITS = {"northd": "ovn-central", "controller": "ovn-host", "sb_relay_ovsdb": "ovn-relay"}
 OF_THIS_CALL = {"enable": "no", "encap-ip": "", "encap-type": "", "timeout": "30", "force": "no", **invite.OPTIONS}
 """The options that apply only to this run of ovn-ctl and are not stored for systemd units, with their defaults."""
 FOR_THE_SWITCH = ("db-sock", "monitor", "rotate")
@@ -146,7 +149,7 @@ class Control:
             daemon = ovn.server("sb", self.settings)
         elif what in ROLES:
             daemon = ovn.server(ROLES[what], self.settings)
-        elif verb != "run" and what in ("northd", "ovsdb", "nb_ovsdb", "sb_ovsdb") and (daemons := self.daemons(what)):
+        elif verb != "run" and what in (*UNITS, "ovsdb", "nb_ovsdb", "sb_ovsdb") and (daemons := self.daemons(what)):
             daemon = daemons[0]
         else:
             return self
@@ -534,7 +537,7 @@ def command(control: Control, words: Sequence[str]) -> int:
     if not words:
         raise ServiceError("missing command name (use --help for help)")
     if control.settings.is_on("enable") and words[0] not in ("join", *(f"start_{what}" for what in UNITS)):
-        raise ServiceError("--enable is for start_northd, start_controller and join")
+        raise ServiceError("--enable is for start_northd, start_controller, start_sb_relay_ovsdb and join")
     control = control.with_unit_options(words[0])
     if words[0] == "join":
         return control.join()

@@ -209,8 +209,8 @@ class Southbound(Database):
             return (
                 "this southbound server ignores revocations, because it is Open vSwitch's or that of an "
                 "earlier release."
-                ' To exclude a host, replace the hosts\' CA: see "Excluding a host from the upstream server" in '
-                "the guide to TLS"
+                " Unless hosts can reach only relays that have the list,"
+                ' replace the hosts\' CA: see "Excluding a host from the upstream server" in the guide to clusters'
             )
         file = service.ask(self.server, REVOCATION_FILE).strip()
         if file and os.path.realpath(file) != os.path.realpath(authorities.revocation_file):

@@ -286,7 +286,8 @@ def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> Non
     # Do not write units if the Debian package provides them, because copies in this directory would hide its later
     # versions.
     if (folder / f"{group}.service").exists() or not _is_ours(Path(PACKAGED_UNITS, f"{group}.service")):
-        install_units(folder)
+        # A relay may be added to a machine with upstream's units, which the other units would hide.
+        install_units(folder, only_group=group if group == "ovn-relay" else "")
     if options:
         _write_options(group, [*_lasting_options(group, options), *options])
     before = {daemon.name: _arguments(daemon) for daemon in daemons}
@@ -332,10 +333,13 @@ def _warn_of_lost_options(daemons: Iterable[Daemon], before: Mapping[str, set[st
             warn(f"Warning: {daemon.name} now runs without {' '.join(sorted(lost))}; its options are in {file}.")
 
 
-def install_units(folder: Path) -> list[Path]:
-    """Write the units for systemd; returns their files."""
+def install_units(folder: Path, only_group: str = "") -> list[Path]:
+    """Write the units for systemd, or those of one group; returns their files."""
     programs = os.path.dirname(commands.program("ovn-ctl"))
     texts = dict(units(programs))
+    if only_group:
+        names = [only_group, *(name for name, member in MEMBERS.items() if member.group == only_group)]
+        texts = {f"{name}.service": texts[f"{name}.service"] for name in names}
     others = [name for name in texts if (folder / name).exists() and not _is_ours(folder / name)]
     if others:
         raise ServiceError(f"{folder / others[0]} was not written by ovn-ctl; remove it first")

@@ -7,6 +7,7 @@ import pytest
 from pyovn.cli.services import ovn, ovs
 from pyovn.cli.services.settings import Folders, ovn_defaults, ovs_defaults, parse
 from pyovn.cli.services.units import MEMBERS, options_in, units, with_options
+from pyovn.services.systemd import install_units
 
 PLACE = Folders("/run/x", "/var/x", "/log/x", "/etc/x")
 
@@ -101,6 +102,12 @@ def test_each_daemon_has_a_unit_that_restarts_it():
         assert f"{name}.service" in re.search("Wants=.*", found[f"{member.group}.service"])[0]
         assert ("Before=network.target" in text) == (member.group == "openvswitch-switch")
     assert {"openvswitch-switch.service", "ovn-central.service", "ovn-host.service"} <= found.keys()
+
+
+def test_units_of_a_relay_can_be_installed_without_those_that_would_hide_upstreams(tmp_path):
+    written = install_units(tmp_path, only_group="ovn-relay")
+    assert sorted(tmp_path.iterdir()) == sorted(written)
+    assert [file.stem for file in written] == ["ovn-relay", "ovn-ovsdb-server-sb-relay"]
 
 
 def test_new_options_replace_the_old_ones_in_a_units_options_file_and_are_quoted():

@@ -40,6 +40,7 @@ CASES = {
     ),
     "OvnSecondCluster": ({"ovn_cluster_id_conflict": "0x10 1x9"}, {"ovn_cluster_id_conflict": "0x19 1"}),
     "OvnReplicationStopped": ({"ovn_replication_connected": "1x10 0x9"}, {"ovn_replication_connected": "1x19 0"}),
+    "OvnRelayNotListening": ({"ovn_relay_closed_listeners": "0x10 1x9"}, {"ovn_relay_closed_listeners": "0x19 1"}),
     "OvnControllerDisconnected": ({"ovn_controller_connected": "1x10 0x9"}, {"ovn_controller_connected": "1x19 0"}),
     "OvnHostUnusable": tuple(
         {"ovn_controller_ready": ready, "ovn_controller_connected": "1x20"} for ready in ("0x20", "1x18 0 0")

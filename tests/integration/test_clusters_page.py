@@ -1,6 +1,7 @@
 """The guides to standbys and to clusters work as they are written, on machines in network namespaces."""
 
 import json
+import os
 import re
 
 import pytest
@@ -122,3 +123,29 @@ def test_relay_and_host_follow_a_cluster_that_is_recovered_without_a_majority(tm
         follow(net, PAGE, "Recovering without a majority")
         eventually(lambda: has_port(net, relay, "vm4"))
         eventually(lambda: run(net, "host1", "ovn-appctl -t ovn-controller chassis-status") == "ready\n")
+
+
+def test_host_moves_to_a_relay_in_front_of_an_upstream_cluster_and_back(tmp_path):
+    """With `PYOVN_REFERENCE`, the host runs upstream's ovn-controller."""
+    need(OVSDB_SERVER)
+    page = "docs/guides/migrate.md"
+
+    def writes_through(name, mark):
+        """Whether the host has a connection only to that machine, and a new setting reaches the cluster."""
+        run(net, "host1", f"ovs-vsctl set Open_vSwitch . external_ids:ovn-cms-options={mark}")
+        peers = re.findall(r"(\S+):6642", run(net, "host1", "ss -Htn state established"))
+        is_written = mark in run(net, "central1", "ovn-sbctl --no-leader-only list Chassis")
+        addresses = [address for machine, address in MACHINES.items() if machine.startswith(name)]
+        return is_written and len(peers) == 1 and peers[0] in addresses
+
+    with network(tmp_path) as net:
+        net.run("underlay", *(f"node {name} {address}" for name, address in MACHINES.items()))
+        follow(net, "docs/guides/high-availability.md", "Standbys, backup servers and relays")
+        follow(net, PAGE, "Create the cluster", "Connect the clients")
+        if reference := os.environ.get("PYOVN_REFERENCE"):
+            start = f"{reference}/bin/ovn-controller --pidfile --detach --log-file -vconsole:off"
+            run(net, "host1", f"ovn-ctl stop_controller --restart; {start}")
+        follow(net, page, "Try a relay first")
+        eventually(lambda: writes_through("relay", "first"))
+        follow(net, page, "Remove the relay")
+        eventually(lambda: writes_through("central", "second"))

@@ -1,5 +1,6 @@
 """Hosts that join with a token from `ovn-ctl invite` can bind ports under RBAC and forward packets."""
 
+import re
 import shlex
 from contextlib import closing
 
@@ -75,12 +76,12 @@ def copy(cluster, member, files):
 
 @pytest.fixture
 def cluster():
-    """Three central nodes as docs/guides/clusters.md starts them, with ovn-northd on the last, and a machine with
+    """Three central nodes as docs/guides/clusters.md starts them, with ovn-northd on the last, and two machines with
     nothing running.
     """
     need("unshare", "nsenter", OVSDB_SERVER)
     with closing(RealNetwork(uses_own=True)) as network:
-        machines = MEMBERS | {FIRST: "192.0.2.4"}
+        machines = MEMBERS | {"relay": "192.0.2.4", FIRST: "192.0.2.11"}
         for name in machines:
             network.machine(name)
         network.lan("lan", *((name, "eth0") for name in machines))
@@ -200,3 +201,41 @@ def test_northd_reaches_a_cluster_with_tls_as_the_guide_describes(cluster):
         )
     run(cluster, "central3", f"ovn-ctl start_northd --ovn-manage-ovsdb=no {added}")
     play(lambda step: run(cluster, step.host, step.command), page, "Check the result")
+
+
+def test_relay_has_tls_on_both_sides_and_refuses_a_revoked_host_that_the_members_accept(cluster):
+    page = "docs/guides/clusters.md"
+
+    def on(host, commands):
+        commands = commands.replace("/etc/ovn", "$OVN_SYSCONFDIR/ovn").replace("/var/run/ovn", "$OVN_RUNDIR")
+        return run(cluster, host, commands)
+
+    token = on("central2", "ovn-ctl invite compute1 --invite-remote=ssl:192.0.2.4:6642 2>/dev/null").strip()
+    on("central2", *blocks(page, "ovn-northd in a cluster"))
+    for name in ("central1", "central3"):
+        copy(cluster, name, COPIED)
+        on(name, f"ovn-ctl restart_sb_ovsdb {options(name)}")
+    certify, start = blocks(page, "Relays with TLS")
+    on("central2", certify)
+    copy(cluster, "relay", re.findall(r"=/etc/ovn/(\S+\.pem)", start))
+    on("relay", start)
+    assert re.findall(r":(\d+) ", on("relay", "ss -Hltn")) == ["6642"]
+    assert "relay-client-cert.pem" in on("relay", "pyovn doctor; pyovn metrics")
+
+    on(FIRST, f"ovn-ctl join {token} {VM.format(1)}")
+    nbctl = f"ovn-nbctl --db={remotes('tcp', 6641)}"
+    on("central3", f"{nbctl} ls-add net0 -- lsp-add net0 vm1; {nbctl} wait-until Logical_Switch_Port vm1 up=true")
+
+    def as_host(remote, words):
+        files = "-p /etc/ovn/host-privkey.pem -c /etc/ovn/host-cert.pem -C /etc/ovn/central-cacert.pem"
+        return on(FIRST, f"ovn-sbctl --no-leader-only --timeout=10 --db={remote} {files} {words} 2>&1 || true")
+
+    assert "permission error" in as_host("ssl:192.0.2.4:6642", "set SB_Global . nb_cfg=7")
+
+    on("central2", "ovn-ctl remove-host compute1 2>&1")
+    copy(cluster, "relay", ("pki/switchca/cacert.pem.revoked", "pki/switchca/cacert.pem.has-revocations"))
+    eventually(lambda: on(FIRST, "ovn-appctl -t ovn-controller connection-status").strip() == "not connected")
+    on("central2", "ovn-ctl remove-host compute1 2>&1")
+    assert "vm1" not in as_host("ssl:192.0.2.4:6642", "list Port_Binding")
+    assert "compute1" not in on("central2", "ovn-sbctl --no-leader-only list Chassis")
+    eventually(lambda: "vm1" in as_host("ssl:192.0.2.2:6652", "list Port_Binding"))

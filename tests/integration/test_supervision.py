@@ -73,13 +73,18 @@ def manager(tmp_path):
 
 @pytest.mark.parametrize(
     ("unit", "pidfile"),
-    [("ovsdb-server", "ovsdb-server"), ("ovn-ovsdb-server-sb", "ovnsb_db"), ("ovn-northd", "ovn-northd")],
+    [
+        ("ovsdb-server", "ovsdb-server"),
+        ("ovn-ovsdb-server-sb", "ovnsb_db"),
+        ("ovn-northd", "ovn-northd"),
+        ("ovn-ovsdb-server-sb-relay", "ovnsb_relay_db"),
+    ],
 )
 def test_systemd_unit_runs_one_daemon_that_reports_its_pid_and_readiness(manager, unit, pidfile):
     assert manager.run(unit, "ExecCondition") == 0
     pids = []
     for key in ("ExecStart", "ExecReload"):
-        assert manager.run(unit, key) == 0
+        assert manager.run(unit, key, "--db-sb-relay-remote=unix:source" if "relay" in unit else "") == 0
         pids.append(manager.pid(pidfile))
         assert manager.hear("MAINPID") == f"MAINPID={pids[-1]}"
         assert manager.hear("WATCHDOG") == "WATCHDOG=1"

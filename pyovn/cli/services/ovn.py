@@ -110,6 +110,9 @@ def _server_command(
         # lack that option.
         del columns["ssl-ciphersuites"]
     yield from settings.tls(f"ovn-{name}-db", columns)
+    if name == "sb-relay":
+        for option in settings.tls("ovn-sb-relay-source"):
+            yield "--outgoing-" + option.removeprefix("--")
     if options["create-insecure-remote"] == "yes":
         yield f"--remote=ptcp:{options['port']}:{bracketed(options['addr'])}"
     if is_backup:

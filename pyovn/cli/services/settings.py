@@ -141,6 +141,7 @@ def ovn_defaults(ovn: Folders, ovs: Folders) -> dict[str, str]:
             f"ovn-{name}-logfile": f"{ovn.logs}/ovsdb-server-{name}.log",
         }
         defaults |= {f"ovn-{name}-db-ssl-{ending}": "" for ending in TLS}
+    defaults |= {f"ovn-sb-relay-source-ssl-{ending}": "" for ending in TLS[:3]}
     for daemon in ("northd", "ic", "controller"):
         defaults |= {f"ovn-{daemon}-{name}": "" for name in ("logfile", *(f"ssl-{ending}" for ending in TLS))}
         defaults |= {f"ovn-{daemon}-priority": "-10", f"ovn-{daemon}-log": "-vconsole:emer -vsyslog:err -vfile:info"}

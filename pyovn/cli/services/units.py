@@ -1,4 +1,4 @@
-"""The systemd units of a host and a central node, with the same names and start order as Debian's packages.
+"""The systemd units of a host, a central node and a relay, with the same names and start order as Debian's packages.
 
 Each daemon has its own unit, which restarts it after a failure or a watchdog timeout. Group units, such as
 `ovn-central`, combine the daemons' units. Users enable, start and reload the group units, and each group has an options
@@ -112,6 +112,9 @@ GROUPS = {
         "Open Virtual Network central node", "ovn-ctl", "{}_northd", "OVN_CTL_OPTS", BEFORE_CONTAINERS
     ),
     "ovn-host": Group("Open Virtual Network host", "ovn-ctl", "{}_controller", "OVN_CTL_OPTS", BEFORE_CONTAINERS),
+    "ovn-relay": Group(
+        "Open Virtual Network relay", "ovn-ctl", "{}_sb_relay_ovsdb", "OVN_CTL_OPTS", "After=network.target"
+    ),
 }
 
 MEMBERS = {
@@ -124,6 +127,7 @@ MEMBERS = {
     "ovn-ovsdb-server-sb": Member("OVN southbound database", "ovn-central", "ovsdb-server-sb"),
     "ovn-northd": Member("OVN northd", "ovn-central", "ovn-northd", "ovn-ovsdb-server-nb ovn-ovsdb-server-sb"),
     "ovn-controller": Member("OVN controller", "ovn-host", "ovn-controller", "openvswitch-switch"),
+    "ovn-ovsdb-server-sb-relay": Member("OVN southbound relay", "ovn-relay", "ovsdb-server-sb-relay"),
 }
 
 

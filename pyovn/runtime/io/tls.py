@@ -120,7 +120,9 @@ class Tls(Identity):
         """Whether the CA certificate of the first server is to be accepted and stored (--bootstrap-ca-cert)."""
         settings = self.settings
         return (
-            bool(settings.bootstrap_ca_cert) and not settings.ca_cert and not os.path.exists(settings.bootstrap_ca_cert)
+            bool(settings.bootstrap_ca_cert)
+            and not settings.outgoing.ca_cert
+            and not os.path.exists(settings.bootstrap_ca_cert)
         )
 
     def client(self) -> ssl.SSLContext | None:
@@ -182,7 +184,8 @@ def _version(word: str, text: str) -> ssl.TLSVersion:
 
 
 def _expiry_times(settings: TlsSettings) -> Iterator[tuple[str, int]]:
-    for file in {settings.certificate, settings.authority} & {*settings.files}:
+    named = {settings.certificate, settings.authority, settings.outgoing_certificate, settings.outgoing_ca_cert}
+    for file in named & {*settings.files}:
         # Skip a missing file: a CA certificate does not exist until it has been bootstrapped.
         with contextlib.suppress(OSError):
             yield file, read_certificate(file).ends
@@ -207,12 +210,17 @@ def load_error(settings: TlsSettings) -> str:
 
 
 def _contexts(settings: TlsSettings, bootstrapping: bool) -> tuple[ssl.SSLContext | None, ssl.SSLContext | None]:
-    if not settings.private_key or not settings.certificate or not settings.authority:
-        return None, None
+    client = server = None
+    if _is_complete(settings.outgoing):
+        client = _context(settings.outgoing, ssl.PROTOCOL_TLS_CLIENT, not bootstrapping)
     # While bootstrapping, create no server context: without the CA certificate, clients cannot be verified.
-    return _context(settings, ssl.PROTOCOL_TLS_CLIENT, not bootstrapping), (
-        None if bootstrapping else _context(settings, ssl.PROTOCOL_TLS_SERVER, True)
-    )
+    if _is_complete(settings) and not bootstrapping:
+        server = _context(settings, ssl.PROTOCOL_TLS_SERVER, True)
+    return client, server
+
+
+def _is_complete(settings: TlsSettings) -> bool:
+    return bool(settings.private_key and settings.certificate and settings.authority)
 
 
 def _asked_for(_sock: ssl.SSLObject, name: str | None, _context: ssl.SSLContext) -> None:

@@ -12,6 +12,7 @@ from pyovn.diagnostics.tools.doctor.listeners import relay_listeners, southbound
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.report import examine
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.monitoring import collectors
 from pyovn.ovsdb.client.cluster_status import parse_cluster_status
 
 CA = "/etc/ovn/pki/switchca"
@@ -283,3 +284,10 @@ def test_relay_on_the_same_machine_may_listen_instead_of_the_server():
 def test_relay_is_reported_if_it_can_open_none_of_its_listeners(state, fixes):
     node = relay(listener("ptcp:6642:192.0.2.9", bound_port="6642") | listening() | state, {})
     assert [line_of(finding.fix).partition("  #")[0] for finding in relay_listeners(node)] == fixes
+
+
+@pytest.mark.parametrize(("sockets", "is_lost"), [(["*:16642"], True), (["*:16642", "*:6652"], False)])
+def test_lost_listener_in_the_options_of_a_relay_is_a_fault_and_a_metric(sockets, is_lost):
+    node = relay(listener("pssl:16642") | remotes(FROM_TABLE, "pssl:6652") | listening(*sockets), {})
+    assert ["pssl:6652" in finding.sentence for finding in relay_listeners(node)] == [True] * is_lost
+    assert f"\novn_relay_closed_listeners {int(is_lost)}\n" in collectors.exposition(collectors.relay(node))

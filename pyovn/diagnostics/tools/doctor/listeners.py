@@ -91,14 +91,16 @@ def _is_on_loopback(remote: str) -> bool:
 
 
 def relay_listeners(node: Node) -> Iterator[Fault]:
-    """Check that a relay with listeners on the network has opened one, unless the local host uses it through its Unix
-    socket.
+    """Check that a relay has opened the listeners in its options, and at least one if it has any on the network.
+
+    A row of the table Connection may be meant for another server, and the local host may use the Unix socket.
     """
     listeners = listeners_of(node, RELAY)
-    if all(each.failure for each in listeners) and not (
-        node.is_host and f"/{RELAY}.sock" in HostIds.ovn_remote(node.settings)
-    ):
-        yield from _closed("relay", listeners)
+    serves_local_host = node.is_host and f"/{RELAY}.sock" in HostIds.ovn_remote(node.settings)
+    closed = [each for each in listeners if each.failure]
+    if len(closed) < len(listeners) or serves_local_host:
+        closed = [each for each in closed if not each.row]
+    yield from _closed("relay", closed)
 
 
 def _closed(server: str, listeners: list[Listener]) -> Iterator[Fault]:

@@ -511,8 +511,11 @@ class Node:
         }
         return files | self.tls_options(daemon)
 
-    def tls_options(self, daemon: str) -> dict[str, str]:
-        """The TLS files on a daemon's command line; empty if it does not run."""
+    def tls_options(self, daemon: str, prefix: str = "") -> dict[str, str]:
+        """The TLS files on a daemon's command line; empty if it does not run.
+
+        With a `prefix`, those of the options whose names begin with it.
+        """
         words = self.arguments(daemon)
         files = {}
         for word, following in zip(words, [*words[1:], ""]):
@@ -521,7 +524,8 @@ class Node:
                 if word.startswith("--")
                 else (_SHORT_TLS_OPTIONS.get(word[:2], ""), "", word[2:])
             )
-            files[name] = value or following
+            if name.startswith(prefix):
+                files[name.removeprefix(prefix)] = value or following
         return {name: path for name, path in files.items() if name in TLS_OPTIONS and not path.startswith("db:")}
 
     # Cached state of the local Open vSwitch

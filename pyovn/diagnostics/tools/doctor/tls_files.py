@@ -40,6 +40,7 @@ def certificate_files(node: Node) -> dict[str, set[str]]:
     settings.append(node.tls_options("ovn-northd"))
     if node.has_relay:
         settings.append(_relay_files(node))
+        settings.append(node.tls_options(RELAY, prefix="outgoing-"))
 
     options_by_path: dict[str, set[str]] = {}
     for files in settings:

@@ -67,6 +67,13 @@ groups:
         annotations:
           summary: "The backup server or relay {{ $labels.daemon }} on {{ $labels.instance }} does not follow its source."
 
+      - alert: OvnRelayNotListening
+        expr: ovn_relay_closed_listeners > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Hosts cannot connect to the relay on {{ $labels.instance }}. Run pyovn doctor there for the reason."
+
       - alert: OvnControllerDisconnected
         expr: ovn_controller_connected == 0
         for: 2m

@@ -13,6 +13,7 @@ from functools import partial
 from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, IPSEC_PROBLEMS, LEFT_OUT, UNUSABLE_FLOWS
 from pyovn.diagnostics.tools.doctor.daemons import free_bytes
 from pyovn.diagnostics.tools.doctor.datapath import connection_table, limited_zones
+from pyovn.diagnostics.tools.doctor.listeners import relay_listeners
 from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, RELAY, ROOTS, SOUTHBOUND, SWITCH, Node
 from pyovn.diagnostics.tools.doctor.physical import down_underlay, has_live_uplink, mapped_bridges
 from pyovn.diagnostics.tools.doctor.redundancy import conflicting_cluster, copies
@@ -169,6 +170,12 @@ def replication(node: Node) -> Iterator[Metric]:
     yield Metric("ovn_replication_connected", "gauge", "Whether a backup server or relay follows its source.", samples)
 
 
+def relay(node: Node) -> Iterator[Metric]:
+    """The listeners that the local relay should have, but could not open."""
+    samples: list[tuple[dict[str, str], int]] = [({}, len(list(relay_listeners(node))))]
+    yield Metric("ovn_relay_closed_listeners", "gauge", "Listeners for hosts that the relay could not open.", samples)
+
+
 def certificates(node: Node) -> Iterator[Metric]:
     """The expiry time of each certificate."""
     samples = [
@@ -322,6 +329,8 @@ def _collectors(node: Node) -> Iterator[Collector]:
     yield from (daemons, databases, disk_space, certificates)
     if node.servers or node.has_relay:
         yield from (clusters, replication)
+    if node.has_relay:
+        yield relay
     if node.has_switch:
         yield from (datapath, conntrack, interfaces, tunnel_bfd)
     if node.has_ipsec_monitor:
