@@ -526,7 +526,9 @@ _PARTS = (
     ),
     Paragraph(
         "The key of a deleted switch or router is usually reused after some thousand new ones, and not before 500. "
-        "That minimum does not hold if `ovn-northd` restarts meanwhile, or if VXLAN leaves no other key."
+        "That minimum does not hold if `ovn-northd` restarts meanwhile, or if VXLAN leaves no other key. "
+        "If a new `ovn-northd` fills a lost southbound database, it does not know the old keys. It avoids them only if "
+        "the new ones still fit into the first round of the cycle."
     ),
     Paragraph(
         "For its first port of a network, a host needs three round trips to the southbound server, where OVN needs "
