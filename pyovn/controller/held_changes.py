@@ -246,7 +246,12 @@ def _subjects_of(db: Engine, row: object) -> Iterator[str]:
 
 
 def _group(db: Engine, ref: str | None) -> tuple[str, ...]:
-    return (ref, *local_members(db, ref)) if ref else ()
+    if not ref:
+        return ()
+    # Do not query a deleted group. The result would never become outdated, so the engine would keep it for long.
+    if db.get(sb.LogicalDPGroup, ref) is None:
+        return (ref,)
+    return (ref, *local_members(db, ref))
 
 
 def _names(text: str) -> list[str]:

@@ -2,9 +2,13 @@
 
 import pytest
 
+from pyovn.controller.held_changes import HeldChanges
 from pyovn.logical.actions.statements import read_statements
 from pyovn.logical.parser import parse_member
+from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.operation import EVERY, Delete, Insert
+from pyovn.query import Engine
+from pyovn.query.engine import MIN_ROOTS
 from pyovn.schemas import sb
 from tests.controller.host import Host
 from tests.controller.test_controller import network, port
@@ -46,3 +50,15 @@ def test_parsed_actions_are_forgotten_when_the_logical_flows_are_deleted(monkeyp
     host.network(Delete(sb.LogicalFlow, EVERY))
     host.run()
     assert read_statements.cache_info().currsize < 500
+
+
+def test_deleted_datapath_groups_leave_no_cached_results_while_a_datapath_waits_for_rows():
+    db = Engine()
+    # The engine keeps as many results for missing rows as it has rows.
+    db.feed(Change(sb.AddressSet, str(number), None, sb.AddressSet(str(number))) for number in range(1000))
+    held = HeldChanges(db)
+    for number in range(500):
+        flow = sb.LogicalFlow(f"flow{number}", logical_dp_group=f"deleted{number}")
+        deletion = Change(sb.LogicalFlow, flow.uuid, flow, None)
+        assert held.release([deletion], waiting={"another datapath"}) == [deletion]
+    assert len(db.cells) < MIN_ROOTS
