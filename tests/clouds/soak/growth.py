@@ -92,9 +92,9 @@ class History:
         resident = _medians(self.resident)
         if self.censuses:
             yield from self._complaints_about_owners()
-            in_use = _medians(self._in_use_without_bounded())
-            if _keeps_rising(in_use, IN_USE_BYTES) or in_use[3] - in_use[2] > STEP_BYTES:
-                yield f"its memory in use grows, apart from the caches: {_in_megabytes(in_use)}"
+            in_use = _quarters(self._in_use_without_bounded())
+            if _leaks(in_use, IN_USE_BYTES) or min(in_use[3]) - median(in_use[2]) > STEP_BYTES:
+                yield f"its memory in use grows, apart from the caches: {_in_megabytes(map(min, in_use))}"
             # The memory of a cleared cache stays resident, so the fullest state so far counts.
             fullest = 0
             for number, quarter in enumerate(_quarters(self._bounded())):
@@ -109,12 +109,8 @@ class History:
             if owner in BOUNDED:
                 if max(sizes) > MAX_BOUNDED_BYTES:
                     yield f"{owner} exceeded the bound: {max(sizes)} bytes"
-                continue
-            # The cloud's size varies, because guests go to random hosts. A leak raises even the smallest samples.
-            quarters = _quarters(sizes)
-            floors = [min(quarter) for quarter in quarters]
-            if _keeps_rising(floors, OWNER_BYTES) and floors[3] > max(quarters[1]):
-                yield f"{owner} grows: {floors} bytes"
+            elif _leaks(quarters := _quarters(sizes), OWNER_BYTES):
+                yield f"{owner} grows: {list(map(min, quarters))} bytes"
 
     def _in_use_without_bounded(self):
         return [census.in_use - bounded for census, bounded in zip(self.censuses, self._bounded())]
@@ -148,6 +144,12 @@ def _quarters(values):
 
 def _medians(values):
     return [median(quarter) for quarter in _quarters(values)]
+
+
+def _leaks(quarters, step):
+    """The cloud's size varies, because guests go to random hosts. A leak raises even the smallest samples."""
+    floors = [min(quarter) for quarter in quarters]
+    return _keeps_rising(floors, step) and floors[3] > max(quarters[1])
 
 
 def _keeps_rising(quarters, step):
