@@ -150,7 +150,7 @@ def _as_json(result: Result) -> dict[str, object]:
 
 def _finding_as_json(finding: Fault) -> dict[str, object]:
     return {
-        "problem": finding.sentence,
+        "problem": printable(finding.sentence),
         "evidence": finding.evidence,
         "fix": _fix_line(finding),
         "port": finding.port,

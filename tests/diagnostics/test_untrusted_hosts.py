@@ -85,6 +85,15 @@ def test_invalid_hostname_reaches_no_fix(net, hostname):
     assert (answer["remedy"], answer["run_on"]) == ([fix], [CHASSIS])
 
 
+@pytest.mark.parametrize("question", ["vm1 vm2", "vm2 vm1", "--json vm2 vm1"])
+def test_invalid_hostname_is_not_shown_where_a_user_might_copy_it(net, question):
+    net.must("central1", f"ovn-sbctl chassis-del {CHASSIS}")
+    net.must("central1", f"ovn-sbctl chassis-add {CHASSIS} geneve 192.0.2.9 -- lsp-bind vm2 {CHASSIS}")
+    set_hostname(net, f"h2: {INJECTED} #")
+    printed = net.sh("central1", f"pyovn why {question}").out
+    assert CHASSIS in printed and INJECTED not in printed
+
+
 def test_report_cannot_be_attached_to_another_host(net):
     other = net.must("central1", "ovn-sbctl get Chassis central1 _uuid").strip()
     publish(net, encode([report_of(Fault("useless setting"), IgnoredSetting("ovn-remote"))]))
@@ -107,6 +116,8 @@ def test_no_tool_lets_a_column_of_a_host_add_a_line(net, tool):
     def check_fixes(entry):
         for command in [entry.get("fix") or "", *entry.get("remedy", ()), *entry.get("guesses", ())]:
             assert "\n" not in command
+        for key in ("text", "sentence", "problem", "host"):
+            assert "\n" not in (entry.get(key) or "")
         return entry
 
     program, verb, *words = tool.split()

@@ -130,10 +130,11 @@ class ProblemEntry:
 
     def __init__(self, fault: Fault) -> None:
         from pyovn.catalogue.fix import blanks_of, guesses_of, line_of, offered
+        from pyovn.core.printable import printable
 
         fixes = offered([fault.fix]) if fault.fix else ()
         self.severity = WARNING if fault.is_warning else ERROR
-        self.text = fault.text
+        self.text = printable(fault.text)
         self.table = fault.table or None
         self.row = fault.row.name if fault.row else None
         self.uuid = fault.uuid or None

@@ -71,6 +71,8 @@ def fields_of(value: Any) -> dict[str, Any]:
         field = getattr(value, name)
         if isinstance(field, Verdict):
             fields |= {"reached": field.reached, "certain": field.certain}
+        elif name == "sentence":
+            fields[name] = printable(field)
         elif is_in_json(name):
             fields[name] = field
     if isinstance(value, Answer):

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 
 from pyovn.catalogue import releases
 from pyovn.catalogue.fault import Fate, Fault, Row
-from pyovn.catalogue.hosts import runs_controller
+from pyovn.catalogue.hosts import runs_controller, title_of
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.model.endpoints.lookup import End
@@ -94,4 +94,4 @@ def unchecked_hosts(network: ReadNetwork, hosts: Iterable[int], opening: str = "
 
 
 def _names(network: ReadNetwork, hosts: Iterable[int]) -> list[str]:
-    return in_order(row.hostname or row.name for row in map(network.chassis, hosts) if row)
+    return in_order(title_of(row) for row in map(network.chassis, hosts) if row)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import groupby
 
+from pyovn.catalogue.hosts import title_of
 from pyovn.diagnostics.engine.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.explain.result import Hop
@@ -45,4 +46,4 @@ def _end(question: Question, port: LogicalPort, host: int) -> Hop:
 def host_name(question: Question, host: int) -> str:
     """The hostname of a chassis, or else its name."""
     row = question.network.chassis(host)
-    return str(row.hostname or row.name) if row else ""
+    return title_of(row) if row else ""

@@ -7,6 +7,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from zlib import crc32
 
+from pyovn.catalogue.hosts import title_of
 from pyovn.controller.controller import Controller
 from pyovn.controller.facts import Process
 from pyovn.diagnostics.engine.twin.rows import empty_database
@@ -37,7 +38,7 @@ class TwinHost:
         interfaces: Mapping[str, dict[str, str]],
         clock: Callable[[], float],
     ) -> None:
-        self.name = chassis.hostname or chassis.name
+        self.name = title_of(chassis)
         store = Local(southbound)
         self.encaps = [store.rows(sb.Encap)[uuid] for uuid in chassis.encaps]
         self.uplinks: dict[str, str] = {}

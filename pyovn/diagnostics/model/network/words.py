@@ -10,6 +10,7 @@ from pyovn.catalogue.fix import Blank, Fix, Need, with_blanks
 from pyovn.catalogue.fix import atom as atom
 from pyovn.catalogue.fix import command as command
 from pyovn.catalogue.fix import nbctl as nbctl
+from pyovn.catalogue.hosts import title_of
 from pyovn.core.listing import counted as counted
 from pyovn.core.listing import some_of as some_of
 from pyovn.diagnostics.model.database.ports import Datapath, LogicalPort
@@ -78,6 +79,6 @@ def missing_zone(port: sb.PortBinding, chassis: sb.Chassis | None) -> str:
 
     A node of ovn-kubernetes is a zone of its own.
     """
-    host = port.external_ids.get("node") or (chassis.hostname or chassis.name if chassis else "")
+    host = port.external_ids.get("node") or (title_of(chassis) if chassis else "")
     zone = f"the availability zone of {host}" if host else "another availability zone"
     return f"{port.logical_port} leads to {zone}; add that zone's ovnnb_db.db with --nb, and its ovnsb_db.db with --sb"

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
+from pyovn.catalogue.hosts import title_of
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.model.network.addresses import addresses_in, macs_in
 from pyovn.diagnostics.model.network.words import missing_zone
@@ -128,7 +129,7 @@ def tunnel_fault(zone: ZoneRows, remote: sb.PortBinding, home: Home) -> str:
     if own is None or ChassisConfig.is_remote(own.other_config):
         return f"it is bound to the chassis {chassis.name}, which is not {there}"
     if home.chassis is not None and home.chassis is not own:
-        return f"it is bound to {own.hostname or own.name}, but to {home.chassis.hostname or home.chassis.name} {there}"
+        return f"it is bound to {title_of(own)}, but to {title_of(home.chassis)} {there}"
     used = _endpoints(zone, chassis)
     real = _endpoints(home.zone, own)
     if not used <= real:

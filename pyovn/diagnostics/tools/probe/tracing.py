@@ -7,6 +7,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from pyovn.catalogue.fault import Row
+from pyovn.catalogue.hosts import title_of
 from pyovn.diagnostics.engine.explain.depends import DECIDING
 from pyovn.diagnostics.engine.explain.packet_trace import Leg
 from pyovn.diagnostics.engine.explain.result import Hop
@@ -235,7 +236,7 @@ class Tracer:
             hops.append(Hop(kind, called(datapath), self._host.name, uuid=datapath.northbound))
         if receiver:
             chassis = self._network.chassis(self._network.host_of(receiver))
-            hops.append(Hop("port", called(receiver), str(chassis.hostname or chassis.name) if chassis else ""))
+            hops.append(Hop("port", called(receiver), title_of(chassis) if chassis else ""))
         return tuple(hops)
 
 
