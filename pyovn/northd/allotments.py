@@ -47,6 +47,16 @@ class Fed(NamedTuple):
     new: Any
 
 
+def feed_rows(db: Engine, table: type[Any], rows: Mapping[str, Any]) -> None:
+    """Feed those internal rows to the engine that have changed; None deletes a row."""
+    changes = []
+    for uuid, new in rows.items():
+        old = db.get(table, uuid)
+        if old != new:
+            changes.append(Fed(table, uuid, old, new))
+    db.feed(changes)
+
+
 class Kind(NamedTuple):
     """One kind of assigned number, such as port tunnel keys or VLAN tags."""
 
@@ -115,23 +125,19 @@ class Stored:
             self._in_flows[numbers_in_use] = numbers_in_use(self._db, self._flows) if self._flows else {}
         return self._in_flows[numbers_in_use]
 
-    def forget_flows(self) -> None:
-        """Drop the logical flows that were read at startup.
-
-        After the first `allot`, the allocators hold all numbers that these flows use.
-        """
-        self._flows = ()
-        self.bound = None
+    def use_flows(self, flows: Iterable[sb.LogicalFlow]) -> None:
+        """Look for numbers in other logical flows."""
+        self._flows = flows
         self._in_flows.clear()
 
 
-def _kinds(stored: Stored, datapath_keys: DatapathKeys) -> tuple[Kind, ...]:
+def kinds_of_numbers(stored: Stored) -> tuple[Kind, ...]:
     """All kinds of numbers, in order of assignment.
 
     The requests of a kind may depend on the numbers of earlier kinds.
     """
     return (
-        Kind(DatapathKey, DATAPATH_KEYS, datapath_keys, max_tunnel_id),
+        Kind(DatapathKey, DATAPATH_KEYS, DatapathKeys(stored.datapath_key), max_tunnel_id),
         Kind(allotted.PortKey, PORT_KEYS, Keys(stored.port_key, "port tunnel ids"), max_port_key),
         Kind(allotted.ContainerTag, TAGS, Keys(lambda request: request.held, "VLAN tags", lowest=True), MAX_TAG),
         Kind(allotted.Queue, QUEUES, Keys(stored.queue, "queues", lowest=True), MAX_QUEUE),
@@ -158,22 +164,27 @@ def _kinds(stored: Stored, datapath_keys: DatapathKeys) -> tuple[Kind, ...]:
     )
 
 
+def rewind_requests(db: Engine, kinds: Iterable[Kind]) -> None:
+    """Make the engine report all requests for numbers and addresses as new."""
+    db.rewind([*(kind.requests for kind in kinds), ipam.REQUESTS, ipam.STATIC])
+
+
 class Allotments:
     """All assigned numbers and addresses.
 
-    `flows` are the logical flows in the database at startup. Call `Engine.rewind` first, so that all requests are
-    reported as new.
+    `flows` are the logical flows in the database when this instance becomes active.
     """
 
     def __init__(self, db: Engine, reconciler: Reconciler, flows: Iterable[sb.LogicalFlow]) -> None:
         self._db = db
         self._stored = Stored(db, reconciler, flows)
-        self._datapath_keys = DatapathKeys(self._stored.datapath_key)
-        self._kinds = _kinds(self._stored, self._datapath_keys)
+        self._kinds = kinds_of_numbers(self._stored)
+        self._datapath_keys = next(kind.keys for kind in self._kinds if isinstance(kind.keys, DatapathKeys))
         self._port_keys = next(kind.keys for kind in self._kinds if kind.row is allotted.PortKey)
         self._gone_datapaths: set[str] = set()
         self._addresses = ipam.Allotter()
         self._is_new = True
+        rewind_requests(db, self._kinds)
 
     @property
     def problems(self) -> list[Fault]:
@@ -199,7 +210,9 @@ class Allotments:
             {port: None if text is None else DynamicAddresses(port, text) for port, text in given.items()},
         )
         if self._is_new:
-            self._stored.forget_flows()
+            # From now on, the allocators hold all numbers that are in use.
+            self._stored.use_flows(())
+            self._stored.bound = None
             self._is_new = False
 
     def _allot_keys(self, kind: Kind) -> None:
@@ -294,5 +307,4 @@ class Allotments:
         db = self._db
         if self._is_new:
             rows = {**dict.fromkeys(db.every(table)), **rows}
-        if rows:
-            db.feed([Fed(table, uuid, old, new) for uuid, new in rows.items() if (old := db.get(table, uuid)) != new])
+        feed_rows(db, table, rows)

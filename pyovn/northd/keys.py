@@ -73,7 +73,7 @@ class Keys:
         """Whether to assign the lowest free key, rather than the next key above the highest in use."""
         self._patient = patient
         """Whether a freed key is withheld from other owners until the next call of `allot`, even with `lowest`."""
-        self._known = known
+        self.known = known
         """Returns the key that a request's owner already has in the database, or None."""
         self._requests: dict[str, KeyRequest] = {}
         """The effective request of each owner."""
@@ -122,7 +122,7 @@ class Keys:
         """
         again = self._second_chances(highest)
         self.highest = highest
-        known = {request: self._known(request) or 0 for request in (*requests, *self._rivals, *again)}
+        known = {request: self.known(request) or 0 for request in (*requests, *self._rivals, *again)}
         waiting = []
         for request in self._one_for_each_owner(known):
             key = self._claim(request, known[request])

@@ -1,14 +1,14 @@
 """`ovn-northd` as a state machine without I/O, working on a northbound and a southbound `Store`.
 
-It writes only while it is active and synchronized with both databases. Whenever it becomes active, it recomputes
-everything from their rows. An instance that takes over from another therefore finds the desired rows in place, and
-writes nothing.
+It writes only while it is active and synchronized with both databases. On standby it compiles too, with the numbers
+that the active instance assigns. When it takes over, it reads all these numbers again, and sends only the differences
+that the other instance has left.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -25,7 +25,7 @@ from pyovn.northd.contents import COLLECTIONS
 from pyovn.northd.problems.contents import PROBLEMS
 from pyovn.northd.southbound.fail_closed import fail_closed
 from pyovn.northd.tags import withdrawn_tags
-from pyovn.northd.writebacks import stamped, write_backs
+from pyovn.northd.writebacks import WRITE_BACKS, stamped, write_backs
 from pyovn.northd.writer import Writer
 from pyovn.ovsdb.bulk import BULK, gc_paused
 from pyovn.ovsdb.change import Change
@@ -58,8 +58,8 @@ MAX_SLEEP_S = 30.0
 """While rows age, the wall clock is read at least this often, because nothing announces that it has been set."""
 
 MAX_BACKLOG = 10_000
-"""A standby ovn-northd empties the query engine's queues after this many changed rows, so that they do not grow without
-limit.
+"""An ovn-northd that does not compile empties the query engine's queues after this many changed rows, so that they do
+not grow without limit.
 """
 
 
@@ -118,6 +118,8 @@ class Northd:
         self._term: Term | None = None
         self._compilation: Compilation | None = None
         """None if the next round must do a full recompute."""
+        self._standby_steps: Iterator[None] | None = None
+        """The rest of a standby's round."""
         self._report = Report()
         self._missing_columns = MissingColumns()
         """For the northbound database only. With a part of the southbound rows, traffic would stop."""
@@ -166,8 +168,9 @@ class Northd:
         self._now_wall_ms = self._read_wall_clock(now)
         self._unfinished_at = NEVER
         if self.paused or not self.is_active:
-            self._term = self._compilation = None
+            self._end_term()
         elif self._term is None:
+            self._standby_steps = None
             self._term = Term(self.nb, self.sb)
             self._has_changes = True
             self._unfinished_at = now
@@ -175,7 +178,10 @@ class Northd:
         changed_rows = self._read_changes()
         term = self._term
         if term is None:
-            self._stand_by(changed_rows)
+            if self._may_follow():
+                self._follow(now)
+            else:
+                self._drain(changed_rows)
             return
         if term.is_busy:
             return
@@ -189,6 +195,21 @@ class Northd:
         if self.on_round is not None:
             self.on_round(self._compilation is not old_compilation)
 
+    def _end_term(self) -> None:
+        """Stop writing. A paused instance stops compiling too, because it may not understand the databases."""
+        self._term = None
+        compilation = self._compilation
+        if compilation is None:
+            return
+        is_usable = compilation.stand_by()
+        if self.paused or self.pause_reasons or not is_usable:
+            self._drop_compilation()
+
+    def _drop_compilation(self) -> None:
+        self._compilation = None
+        self._standby_steps = None
+        self._has_changes = True
+
     @property
     def is_active(self) -> bool:
         """Both databases are connected, the lock is held, and there are no `pause_reasons`."""
@@ -197,7 +218,7 @@ class Northd:
     @property
     def has_compiled(self) -> bool:
         """Whether this instance is active and has compiled, so that further changes are incremental."""
-        return self._compilation is not None
+        return self._compilation is not None and self._compilation.allotments is not None
 
     @property
     def is_waiting(self) -> bool:
@@ -215,7 +236,7 @@ class Northd:
     def problems(self) -> list[Fault]:
         """Mistakes in northbound rows."""
         problems = list(self.db.items(PROBLEMS))
-        if self._compilation is not None:
+        if self._compilation is not None and self._compilation.allotments is not None:
             problems += self._compilation.allotments.problems
         return sorted(problems)
 
@@ -232,7 +253,8 @@ class Northd:
 
     def compare_everything(self) -> None:
         """Force a full recompute in the next tick, which also retries the refused rows."""
-        self._term = self._compilation = None
+        self._term = None
+        self._drop_compilation()
 
     def move_to(self, nb_store: Store, sb_store: Store) -> None:
         """Continue on `nb_store`, which may have any rows, and on `sb_store`, a copy of the southbound database.
@@ -276,7 +298,7 @@ class Northd:
             self._term.nb.saw(northbound)
             self._term.sb.saw(southbound)
         if self._compilation is not None and not self._compilation.saw(southbound):
-            self._compilation = None
+            self._drop_compilation()
 
         changed_rows = len(northbound) + len(southbound)
         self.had_bulk |= changed_rows >= BULK
@@ -291,8 +313,33 @@ class Northd:
             if new != old:
                 self.db.feed([Fed(WithdrawnTag, port, old, new)])
 
-    def _stand_by(self, changed_rows: int) -> None:
-        """Periodically drain the query engine's queues while on standby.
+    def _may_follow(self) -> bool:
+        """Whether to compile on standby. That begins once both databases have been read."""
+        if self.paused or self.pause_reasons:
+            return False
+        return self._compilation is not None or (self.nb.connected and self.sb.connected)
+
+    def _follow(self, now: float) -> None:
+        """Take one step of a standby's round, and begin a round if the databases have changed."""
+        if self._standby_steps is None and not self._has_changes:
+            return
+        is_long = self._compilation is None or self._standby_steps is not None
+        with gc_paused(is_long):
+            if self._compilation is None:
+                self._compilation = Compilation(self.db, self.sb, self.collections)
+            if self._standby_steps is None:
+                self._has_changes = False
+                self._standby_steps = self._compilation.follow((WRITE_BACKS, PROBLEMS))
+            try:
+                next(self._standby_steps)
+            except StopIteration:
+                self._standby_steps = None
+                self.had_bulk |= is_long
+        if self._standby_steps is not None or self._has_changes:
+            self._unfinished_at = now
+
+    def _drain(self, changed_rows: int) -> None:
+        """Periodically drain the query engine's queues while this instance does not compile.
 
         An engine that has compiled before keeps queuing work and results. That work also fills the caches.
         """
@@ -312,7 +359,7 @@ class Northd:
             needs_recompute = term.sb.conclude(now)
             needs_recompute |= term.nb.conclude(now)
             if needs_recompute:
-                self._compilation = None
+                self._drop_compilation()
             compilation = self.compile()
             self._has_changes = self._write(term, compilation, now)
             if not self._has_changes:

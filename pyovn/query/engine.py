@@ -482,10 +482,14 @@ class Engine:
         self.settle_with(declared)
         return self._live_of[declared].take()
 
-    def rewind(self) -> None:
-        """Make the next `take` of each collection report all answers as gained, for a reader that starts afresh."""
-        for live in self._live_of.values():
-            live.rewind()
+    def rewind(self, collections: Iterable[Declared] | None = None) -> None:
+        """Make the next `take` of these collections, or of all, report all answers as gained.
+
+        This is for a reader that starts afresh.
+        """
+        for declared in self._live_of if collections is None else collections:
+            if declared in self._live_of:
+                self._live_of[declared].rewind()
 
     @overload
     def items(self, declared: Each[I] | Cross[I]) -> Collection[I]: ...

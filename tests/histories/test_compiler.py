@@ -14,17 +14,10 @@ from tests.histories.seeds import seeds
 
 FOUND = (282, 358, 816, 899)
 """Seeds beyond the default range that have found bugs."""
-EXPECTED_FAILURES = {
-    36: pytest.mark.xfail(
-        strict=True,
-        raises=AssertionError,
-        reason="after tunnel keys have wrapped around, a new ovn-northd moves their stored position past keys in use",
-    )
-}
 
 
 @pytest.mark.sampled(step=40)
-@pytest.mark.parametrize("seed", [pytest.param(seed, marks=EXPECTED_FAILURES.get(seed, ())) for seed in seeds(72)])
+@pytest.mark.parametrize("seed", seeds(72))
 def test_random_edits_and_faults_keep_the_invariants(seed):
     HISTORIES.check(seed)
 
@@ -44,6 +37,10 @@ SHORT = {
         [["stall", "standby", "nb"], ["edit", "forbid", 0], ["sync"], ["kill", "active"], ["wait", 3]],
     ),
     "a restore under a running compiler": (0, [["sync"], ["restore", "sb", True], ["sync"]]),
+    "a standby that sees a row come and go in one update": (
+        45,
+        [["change", 5549], ["restore", "sb", True], ["wait", 0.3], ["kill", "active"]],
+    ),
     "a router that is disabled with a stale route": (0, [["edit", "strand_route", 0], ["sync"]]),
     "a change of nb_cfg while nothing can land": (
         10,

@@ -164,6 +164,8 @@ class FlowTable:
         self._users: dict[str, dict[str, LogicalFlow]] = {}
         """The flows of each datapath group, keyed by uuid."""
         self._dirty: dict[Entry, None] = {}
+        self._differing: dict[Entry, None] = {}
+        """The flows that `compare_ahead` has taken from `_dirty`, and found to differ."""
         self._scope_members: dict[FlowScope, dict[str, None]] = {}
         """The UUIDs of the switches or routers in each `FlowScope`."""
         self._flows_of_scope: dict[FlowScope, dict[Entry, None]] = {}
@@ -267,21 +269,46 @@ class FlowTable:
         else:
             self._duplicates[uuid] = row
 
-    def _take_dirty(self) -> dict[Entry, None]:
-        """Return and reset the flows to compare: those that changed, and those whose writes have not shown up yet."""
+    def forget_sent(self) -> None:
+        """Compare the flows again whose writes have not shown up yet, and those of changed datapath groups."""
         for group in self._expected:
             for row in self._users.get(group, {}).values():
                 self._dirty_entry(identity_of_row(row))
+        self._dirty.update(dict.fromkeys(self._sent.values()))
+        self._sent = {}
+        self._expected = {}
+
+    def compare_ahead(self, limit: int) -> bool:
+        """Compare up to `limit` changed flows, so that `operations` needs to look only at those that differ.
+
+        Returns whether no changed flow is left.
+        """
+        self.forget_sent()
+        sets = DatapathSets(self._reconciler, self._group_of, self._members_of, self._scope_members)
+        for _ in range(min(limit, len(self._dirty))):
+            entry, _ = self._dirty.popitem()
+            self._differing.pop(entry, None)
+            row = entry.row
+            if row is None and not entry.signature:
+                self._entries.pop(entry.identity, None)
+                continue
+            target = sets.of(entry)
+            if row is None or not target.datapaths or not self._is_correct(row, target, entry):
+                self._differing[entry] = None
+        return not self._dirty
+
+    def _take_dirty(self) -> dict[Entry, None]:
+        """Return and reset the flows to compare."""
+        self.forget_sent()
         for row in tuple(self._duplicates.values()):
             entry = self._dirty_entry(identity_of_row(row))
             if entry.row is None:
                 entry.row = self._duplicates.pop(row.uuid)
 
         dirty = self._dirty
-        dirty.update(dict.fromkeys(self._sent.values()))
+        dirty.update(self._differing)
         self._dirty = {}
-        self._sent = {}
-        self._expected = {}
+        self._differing = {}
         return dirty
 
     def operations(self, taken: Container[str] = ()) -> Iterator[Operation]:

@@ -18,6 +18,7 @@ from pyovn.northd.southbound.constants import ROLE
 from pyovn.northd.southbound.port_kinds import needs_release, port_kind
 from pyovn.northd.southbound.wanted import Key, Wanted
 from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.engine.history import NetChanges, add_to
 from pyovn.ovsdb.operation import Delete, Insert, Operation, by_uuid
 from pyovn.ovsdb.row import Table, defaults_of, table_schema, values_of
 from pyovn.query import Difference
@@ -107,6 +108,8 @@ class Reconciler:
         """Maps the uuids of switches and routers to the uuids of their datapaths."""
         self._dirty: dict[Key, None] = {}
         """The keys whose wanted and existing rows may differ."""
+        self._differing: dict[Key, None] = {}
+        """The keys that `compare_ahead` has taken from `_dirty`, and found to differ."""
         self._sent: dict[str, tuple[Wanted, dict[str, Any]]] = {}
         """The columns of inserts that were sent, by uuid. These rows need little comparison when they arrive."""
         self._new_uuids: dict[Key, str] = {}
@@ -120,7 +123,7 @@ class Reconciler:
         them.
         """
         self._holders: dict[str, str] = {}
-        """Used only in `__init__`: the parent's name for each row that has no natural key of its own (see
+        """Used only while rows are read: the parent's name for each row that has no natural key of its own (see
         `_children_of`), by UUID.
         """
         for row in sorted(rows, key=lambda row: (ORDER[type(row)], row.uuid)):
@@ -205,15 +208,17 @@ class Reconciler:
                 self._choose(key, candidates | {row})
             else:
                 self._wanted[key] = row
-            if row.table is sb.LogicalDPGroup and key not in self._existing:
-                self._adopt(key, row)
+            self._adopt_if_missing(key)
 
         if self._missed and any(key in self._wanted for key in self._missed):
             self._missed.clear()
             self._dirty.update(dict.fromkeys(self._wanted))
 
-    def _adopt(self, key: Key, group: Wanted) -> None:
-        """Reuse a Logical_DP_Group row that another ovn-northd created, if it has the members of `group`."""
+    def _adopt_if_missing(self, key: Key) -> None:
+        """For a wanted Logical_DP_Group without a row, reuse one with the same members from another ovn-northd."""
+        if key.table is not sb.LogicalDPGroup or key in self._existing or key not in self._wanted:
+            return
+        group = self._wanted[key]
         column, *_ = cast("tuple[str, ...]", group.key)
         datapaths = cast("dict[str, tuple[Key, ...]]", group.columns)["datapaths"]
         foreign_key = Key(sb.LogicalDPGroup, (column, tuple(member.key for member in datapaths)))
@@ -249,6 +254,47 @@ class Reconciler:
         # one.
         return not any(type(row) in tables_with_deletions for row in self.spare.values())
 
+    def saw_others(self, changes: Iterable[Change]) -> bool:
+        """Like `saw`, for the changes that another ovn-northd makes.
+
+        Returns False if this object must be rebuilt, because rows have got other natural keys or duplicates.
+        """
+        self._forget_sent()
+        net: NetChanges = {}
+        add_to(net, [change for change in changes if change.table in ORDER])
+        own_changes = list(net.values())
+        deletions = [change for change in own_changes if change.new is None]
+        if not self.saw(deletions):
+            return False
+
+        # As at the start, each row is read after those that its natural key depends on.
+        duplicates = len(self.spare)
+        is_consistent = True
+        for _, _, old, new in sorted(own_changes, key=lambda change: (ORDER[change.table], change.uuid)):
+            if new is None:
+                continue
+            if old is None:
+                self._read(new)
+            else:
+                is_consistent &= self._keeps_its_key(old, new)
+                self._holders.update(_children_of(new))
+                self._replace(new)
+        self._holders.clear()
+        return is_consistent and len(self.spare) == duplicates
+
+    def _keeps_its_key(self, old: Table, new: Table) -> bool:
+        """Whether a changed row has the same natural key. A datapath group keeps the one for which it was adopted."""
+        key_of = KEY_OF[type(new)]
+        return isinstance(new, sb.LogicalDPGroup) or key_of(self, old) == key_of(self, new)
+
+    def _replace(self, row: Table) -> Key | None:
+        """Record the new version of a row, and return its key if it has one."""
+        key = self._keys.get(row.uuid)
+        if key is not None:
+            self._existing[key] = row
+            self._dirty[key] = None
+        return key
+
     def _note_insertion(self, row: Table) -> bool:
         """Record a new row. Returns False if another client has inserted it, and its key needs a rebuild."""
         sent = self._sent.pop(row.uuid, None)
@@ -266,11 +312,9 @@ class Reconciler:
 
     def _note_modification(self, old: Table, row: Table) -> bool:
         """Record a changed row. Returns False if another client has changed its tunnel key."""
-        key = self._keys.get(row.uuid)
+        key = self._replace(row)
         if key is None:
             return True
-        self._existing[key] = row
-        self._dirty[key] = None
         tunnel_key = getattr(row, "tunnel_key", 0)
         if tunnel_key == getattr(old, "tunnel_key", 0):
             return True
@@ -291,14 +335,42 @@ class Reconciler:
             if key.table is sb.DatapathBinding:
                 del self._datapaths[key.key]
 
+    def _forget_sent(self) -> None:
+        """Compare the rows again whose inserts were sent, but have not arrived."""
+        self._dirty.update((Key(want.table, want.key), None) for want, _ in self._sent.values())
+        self._sent.clear()
+
+    def compare_ahead(self, limit: int) -> bool:
+        """Compare up to `limit` changed rows, so that `operations` needs to look only at those that differ.
+
+        Returns whether no changed row is left.
+        """
+        for _ in range(min(limit, len(self._dirty))):
+            key, _ = self._dirty.popitem()
+            self._adopt_if_missing(key)
+            want = self._wanted.get(key)
+            existing = self._existing.get(key)
+            if want is None or existing is None:
+                differs = want is not None or existing is not None
+            else:
+                differs = bool(self._differing_columns(key, want, existing))
+            if differs:
+                self._differing[key] = None
+            else:
+                self._differing.pop(key, None)
+        return not self._dirty
+
     def operations(self) -> list[Operation]:
         """The operations that make the existing rows match the wanted ones.
 
         Each is returned again until the database shows its effect.
         """
+        self._forget_sent()
         dirty, self._dirty = self._dirty, {}
-        dirty.update((Key(want.table, want.key), None) for want, _ in self._sent.values())
-        self._sent.clear()
+        for key in self._differing:
+            self._adopt_if_missing(key)
+            dirty[key] = None
+        self._differing = {}
         self._new_uuids.clear()
 
         # Delete and recreate a binding in one transaction, because a host that saw a state without the binding would
@@ -335,8 +407,7 @@ class Reconciler:
                 operations.append(self._insert(key, want))
             return
         if want is not None:
-            columns = self._resolve_columns(key.table, want.names, want.values)
-            differing = {name: value for name, value in columns.items() if getattr(existing, name) != value}
+            differing = self._differing_columns(key, want, existing)
             if differing:
                 old_values = {name: getattr(existing, name) for name in differing}
                 operations += corrections(key.table, existing.uuid, old_values, differing)
@@ -344,6 +415,11 @@ class Reconciler:
             operations.append(Delete(key.table, by_uuid(existing.uuid)))
         if len(operations) > before:
             self._dirty[key] = None
+
+    def _differing_columns(self, key: Key, want: Wanted, existing: Table) -> dict[str, Any]:
+        """The wanted values of the columns in which a row is wrong."""
+        columns = self._resolve_columns(key.table, want.names, want.values)
+        return {name: value for name, value in columns.items() if getattr(existing, name) != value}
 
     def _insert(self, key: Key, want: Wanted) -> Insert:
         columns = dict(want.initial) | self._resolve_columns(key.table, want.names, want.values)
