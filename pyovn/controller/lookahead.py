@@ -2,8 +2,8 @@
 requested together.
 
 A new network then takes three round trips: one for the port and this search, one for the datapaths' rows, and one for
-the address sets and port groups that their flows name. A server that lacks the extension needs about two more for each
-router on the way.
+the address sets and port groups that their flows name. A server that lacks the extension needs a round trip for each
+link on the way (`select_search.py`).
 
 The rows that the search returns are *hints*. Only the engine that computes the monitor conditions sees them, and only
 until the next change of conditions is answered. So a wrong or missing hint costs time, but changes no flow.
@@ -16,8 +16,10 @@ from typing import Any
 
 import msgspec
 
+from pyovn.controller.binding.local_datapaths import is_local
 from pyovn.controller.facts import Fact
 from pyovn.controller.needs import LINK_TYPES, MANY, Clause
+from pyovn.controller.select_search import SelectSearch
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.data.value import from_json
@@ -72,6 +74,8 @@ class Lookahead:
         self.is_refused = False
         """Whether the server that answered last lacks the extension, as upstream's does."""
         self.searches = 0
+        """The number of requests that were sent."""
+        self._selects: SelectSearch | None = None
         self._asked_in = -1
         """The number of the connection on which the last search was sent."""
 
@@ -84,7 +88,7 @@ class Lookahead:
     def ask(self, clauses: Iterable[Clause]) -> None:
         """Search from the monitor clauses that are about to be sent."""
         store = self._store
-        if not isinstance(store, Replica) or not store.connected or (self.is_refused and store.epoch == self._asked_in):
+        if not isinstance(store, Replica) or not store.connected:
             return
         unexplored = filter(self._is_unexplored, clauses)
         starts = sorted((_NUMBERS[clause.table.__table__, clause.column], str(clause.value)) for clause in unexplored)
@@ -92,7 +96,34 @@ class Lookahead:
             return
 
         columns = {table.__table__: names for table, names in COLUMNS.items()}
-        self._search(store, Search(LOOKUPS, tuple(starts), columns, MANY))
+        search = Search(LOOKUPS, tuple(starts), columns, MANY)
+        if self.is_refused and store.epoch == self._asked_in:
+            self._selects = SelectSearch(store, search, self._is_worth_a_select)
+            self.searches += self._selects.steps
+        else:
+            self._search(store, search)
+
+    def _is_worth_a_select(self, lookup: Lookup, value: str) -> bool:
+        """Whether a lookup is likely to find rows that the host neither has nor has asked for."""
+        if lookup.column == "logical_port":
+            return not self._db.find(sb.PortBinding, "logical_port", value)
+        if lookup.column in ("datapath", "datapaths"):
+            return value not in self._store.rows(sb.DatapathBinding) or not is_local(self._db, value)
+        # Few ports have nested ones.
+        return lookup.column != "parent_port"
+
+    def advance(self) -> bool:
+        """Continue a search by selects; returns whether none is in progress any more."""
+        selects = self._selects
+        if selects is None:
+            return True
+        steps = selects.steps
+        selects.advance()
+        self.searches += selects.steps - steps
+        if selects.is_done:
+            self._received = list(selects.rows.values())
+            self._selects = None
+        return selects.is_done
 
     def _search(self, store: Replica, search: Search) -> None:
         self._asked_in = store.epoch

@@ -180,7 +180,8 @@ class MonitorConditions:
         Returns the changes of rows and facts to pass on.
         """
         arrived = self._store.take_changes()
-        is_answered = self._subscription.take_answer()
+        # The next conditions wait for the end of the search, which thus counts as part of the server's reply.
+        is_answered = self._lookahead.advance() and self._subscription.take_answer()
         changes = without_sequence_numbers(arrived)
         is_connected = self._store.connected
         if self._is_cut_off and is_connected:

@@ -533,7 +533,8 @@ _PARTS = (
     Paragraph(
         "For its first port of a network, a host needs three round trips to the southbound server, where OVN needs "
         "two. It needs more if the network is behind a router with more than 32 ports. With upstream's "
-        "`ovsdb-server` it needs about seven, unless it connects through a pyovn relay."
+        "`ovsdb-server` it needs about nine, unless it connects through a pyovn relay. Most of those are small "
+        "selects, so they cost that server about as much CPU time as OVN's two."
     ),
     Paragraph(
         "As in OVN, a VLAN tenant switch with a load balancer and ACLs drops routed TCP replies from other hosts. "

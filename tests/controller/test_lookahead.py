@@ -2,7 +2,7 @@
 receives.
 """
 
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -127,7 +127,35 @@ def test_host_gets_its_flows_from_a_server_without_a_usable_lookahead(monkeypatc
     monkeypatch.setitem(request.METHODS, "look_ahead", reply and (lambda *_: reply))
     _, host = cloud(2)
     host.near.plug("tap", "a0", 5)
-    assert (round_trips(host), host.replica.epoch) == (7, 1)
+    assert round_trips(host) <= 9 and host.replica.epoch == 1
+
+
+@pytest.mark.parametrize("tenants", [2, MANY + 2])
+def test_first_port_of_a_network_takes_three_changes_of_conditions_on_a_server_without_the_extension(tenants):
+    with without_extension():
+        _, host = cloud(tenants)
+        host.near.plug("tap", "b1", 4)
+        host.run()
+        change = Mock(wraps=request.METHODS["monitor_cond_change"])
+        with patch.dict(request.METHODS, monitor_cond_change=change):
+            host.near.plug("tap2", "a0", 5)
+            round_trips(host)
+    assert change.call_count <= 3
+
+
+@pytest.mark.parametrize("turns", range(1, 8))
+def test_host_gets_its_flows_if_the_connection_ends_during_a_search_by_selects(turns):
+    with without_extension():
+        far = Far()
+        commit(far, *new_router(far, 9))
+        far.run()
+        far.near.plug("tap0", "vm-b", 4)
+        far.run()
+        far.near.plug("tap", "vm-a", 5)
+        far.run(turns)
+        far.wire.cut()
+        far.run(40)
+    assert has_flow(far, 1) and has_flow(far, 5) and far.agent.conditions.met
 
 
 @pytest.mark.parametrize("turns", [1, 2, 3])

@@ -8,7 +8,11 @@ servers answer with an error.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from msgspec import Struct
+
+from pyovn.ovsdb.row import Table
 
 METHOD = "look_ahead"
 
@@ -47,3 +51,18 @@ class Search(Struct, frozen=True):
     """If a lookup finds more rows than this for one value, the result has `many + 1` of them, and the search does not
     follow them.
     """
+
+
+def next_starts(search: Search, table: str, row: Table) -> Iterator[tuple[int, str]]:
+    """The lookups that follow from a row, each as an index into `lookups` and a value."""
+    for number, lookup in enumerate(search.lookups):
+        for source in lookup.sources:
+            if source.table == table and (value := _value_of(source, row)):
+                yield number, value
+
+
+def _value_of(source: Source, row: Table) -> str:
+    if any(key in getattr(row, column) for column, key in source.unless):
+        return ""
+    value = getattr(row, source.column).get(source.key) if source.key else getattr(row, source.column)
+    return value if isinstance(value, str) else ""

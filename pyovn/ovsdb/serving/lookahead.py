@@ -11,7 +11,7 @@ import msgspec
 from pyovn.ovsdb.data.schema import Type
 from pyovn.ovsdb.engine.tabledata import TableData
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.protocol.lookahead import METHOD, Lookup, Search, Source
+from pyovn.ovsdb.protocol.lookahead import METHOD, Lookup, Search, next_starts
 from pyovn.ovsdb.protocol.wire import row_to_json
 from pyovn.ovsdb.row import Table
 
@@ -63,23 +63,9 @@ def _visited(tables: Mapping[str, TableData], search: Search) -> Iterator[tuple[
         for row in rows:
             yield lookup, value, row
             if len(rows) <= search.many:
-                new = {start: None for start in _next_starts(search, lookup.table, row) if start not in seen}
+                new = {start: None for start in next_starts(search, lookup.table, row) if start not in seen}
                 seen |= new
                 queue += new
-
-
-def _next_starts(search: Search, table: str, row: Table) -> Iterator[tuple[int, str]]:
-    for number, lookup in enumerate(search.lookups):
-        for source in lookup.sources:
-            if source.table == table and (value := _value_of(source, row)):
-                yield number, value
-
-
-def _value_of(source: Source, row: Table) -> str:
-    if any(key in getattr(row, column) for column, key in source.unless):
-        return ""
-    value = getattr(row, source.column).get(source.key) if source.key else getattr(row, source.column)
-    return value if isinstance(value, str) else ""
 
 
 def _parsed(tables: Mapping[str, TableData], given: Any) -> Search:
