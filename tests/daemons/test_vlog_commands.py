@@ -126,20 +126,34 @@ def test_message_that_keeps_repeating_is_logged_once_an_hour_and_hides_no_other(
     after_a_quiet_hour = [(5 * 3600 + at, "ssl:192.0.2.1:30000: refused") for at in range(3)]
     assert written_of(tmp_path, sorted([*refusals, other, *after_a_quiet_hour]))[99:] == [
         "ssl:192.0.2.1:30099: refused",
+        "A message of reconnect repeats often, so it is written less from now on",
         "Dropped 350 log messages due to excessive rate",
         "ssl:192.0.2.1:30450: refused",
         "Dropped 449 log messages due to excessive rate",
         "ssl:192.0.2.1:30900: refused",
         other[1],
-        "Dropped 449 log messages due to excessive rate",
+        *(f"ssl:192.0.2.1:{port}: refused" for port in range(30902, 30912)),
+        "Dropped 439 log messages due to excessive rate",
         *(text for _, text in after_a_quiet_hour),
     ]
+
+
+def test_new_outage_is_logged_although_an_earlier_one_has_used_up_the_limit(tmp_path):
+    failure = "tcp:192.0.2.1:6642: connection attempt failed"
+    first_outage = [(at, failure) for at in range(200)]
+    written = written_of(tmp_path, [*first_outage, (200, "tcp:192.0.2.1:6642: connected"), (400, failure)])
+    assert written[-2:] == ["tcp:192.0.2.1:6642: connected", failure]
+
+
+def test_two_databases_on_one_machine_have_a_limit_each(tmp_path):
+    lines = [(0, "tcp:192.0.2.1:6641: connecting...")] * 200 + [(1, "tcp:192.0.2.1:6642: connecting...")]
+    assert written_of(tmp_path, lines)[-1] == lines[-1][1]
 
 
 def test_messages_that_differ_are_all_logged(tmp_path):
     assert len(written_of(tmp_path, [(0, f"port {number} is up") for number in range(300)])) == 300
 
 
-@pytest.mark.parametrize(("modules", "written"), [([], 150), (["reconnect"], 150), (["jsonrpc"], 100)])
+@pytest.mark.parametrize(("modules", "written"), [([], 150), (["reconnect"], 150), (["jsonrpc"], 101)])
 def test_limit_of_repeated_messages_can_be_disabled_by_module(tmp_path, modules, written):
     assert len(written_of(tmp_path, [(0, "again")] * 150, ["vlog/disable-rate-limit", *modules])) == written

@@ -8,6 +8,9 @@ from collections import Counter
 
 MAX_LINES = 100
 """The lines of one kind that are written in one period."""
+RARE = 10
+"""A message is rare if it has come at most this often in the period."""
+LINES_AFTER_NEWS = 10
 MAX_KINDS = 4000
 """The kinds that are counted in one period. Lines of further kinds are not limited until the next period."""
 PACKET_PERIOD_S = 60.0
@@ -16,8 +19,11 @@ PACKET_MODULE = "pinctrl"
 NEVER_LIMITED = ("acl_log", "vlog")
 """The beginnings of module names. ACL logs are a record of traffic, which the user limits with meters."""
 
-_CONNECTION_NUMBER = re.compile(r"(?<=[\d\]]):\d+(?=: )|(?<=unix)#\d+")
-"""The part of a peer's name that differs for each of its connections, as in `ssl:192.0.2.1:40312: ` or `unix#7`."""
+_CONNECTION_NUMBER = re.compile(r"(?<=[\d\]]):[3-6]\d{4}(?=: )|(?<=unix)#\d+")
+"""The part of a peer's name that differs for each of its connections, as in `ssl:192.0.2.1:40312: ` or `unix#7`.
+
+Lower ports are those of servers, which tell two databases on one machine apart.
+"""
 
 
 class LogRate:
@@ -26,24 +32,46 @@ class LogRate:
     - Packets can cause any text, so their messages are of one kind if they have the same format.
     - Other messages are of one kind if they have the same text. Such a message repeats while a fault lasts, and tells
       nothing new. So after a period in which it exceeded the limit, it is written only once.
+    - A rare message of the same module may mean that the fault has ended, as "connected" does. A few further lines are
+      then written, so that the next fault shows.
     """
 
     def __init__(self, handler: logging.Handler) -> None:
         self._packets = _Limit(handler, PACKET_PERIOD_S, lines_after_excess=MAX_LINES)
         self._repeats = _Limit(handler, REPEAT_PERIOD_S, lines_after_excess=1)
+        self._extra_lines: dict[str, int] = {}
+        """For each module that has had a line dropped, how many may pass the limit now."""
 
     def admits(self, module: str, record: logging.LogRecord) -> bool:
         """Whether the line may be written. Debug lines are never limited."""
         if record.levelno <= logging.DEBUG or module.startswith(NEVER_LIMITED):
             return True
         if module == PACKET_MODULE:
-            return self._packets.admits(hash(record.msg), record)
+            return self._admits_packet(hash(record.msg), record)
         try:
             text = record.getMessage()
         except (TypeError, ValueError):
             # The handler reports arguments that do not fit the format.
             return True
-        return self._repeats.admits(hash(_CONNECTION_NUMBER.sub("", text)), record)
+        return self._admits_text(module, hash(_CONNECTION_NUMBER.sub("", text)), record)
+
+    def _admits_packet(self, kind: int, record: logging.LogRecord) -> bool:
+        is_admitted = self._packets.admits(kind, record)
+        if not is_admitted:
+            self._packets.dropped += 1
+        return is_admitted
+
+    def _admits_text(self, module: str, kind: int, record: logging.LogRecord) -> bool:
+        if self._repeats.admits(kind, record):
+            if self._repeats.is_rare(kind) and module in self._extra_lines:
+                self._extra_lines[module] = LINES_AFTER_NEWS
+            return True
+        if self._extra_lines.setdefault(module, 0):
+            self._extra_lines[module] -= 1
+            return True
+        self._repeats.dropped += 1
+        self._repeats.announce_if_first(kind, record)
+        return False
 
 
 class _Limit:
@@ -57,7 +85,7 @@ class _Limit:
         self._counts: Counter[int] = Counter()
         self._excessive: set[int] = set()
         """The kinds that had more than `MAX_LINES` in the previous period."""
-        self._dropped = 0
+        self.dropped = 0
 
     def admits(self, kind: int, record: logging.LogRecord) -> bool:
         if not 0 <= record.created - self._since < self._period_s:
@@ -65,10 +93,15 @@ class _Limit:
         if kind in self._counts or len(self._counts) < MAX_KINDS:
             self._counts[kind] += 1
         allowed = self._lines_after_excess if kind in self._excessive else MAX_LINES
-        if self._counts[kind] <= allowed:
-            return True
-        self._dropped += 1
-        return False
+        return self._counts[kind] <= allowed
+
+    def is_rare(self, kind: int) -> bool:
+        return kind not in self._excessive and self._counts[kind] <= RARE
+
+    def announce_if_first(self, kind: int, record: logging.LogRecord) -> None:
+        """Say that a line is dropped, if it is the first of its kind."""
+        if self._counts[kind] == MAX_LINES + 1 and kind not in self._excessive:
+            self._note(record, "A message of %s repeats often, so it is written less from now on", record.name)
 
     def _begin_period(self, record: logging.LogRecord) -> None:
         self._excessive.clear()
@@ -76,7 +109,10 @@ class _Limit:
             self._excessive.update(kind for kind, count in self._counts.items() if count > MAX_LINES)
         self._counts.clear()
         self._since = record.created
-        dropped, self._dropped = self._dropped, 0
+        dropped, self.dropped = self.dropped, 0
         if dropped:
-            note = {"name": "vlog", "msg": "Dropped %d log messages due to excessive rate", "args": (dropped,)}
-            self._handler.handle(logging.makeLogRecord(vars(record) | note | {"exc_info": None, "exc_text": None}))
+            self._note(record, "Dropped %d log messages due to excessive rate", dropped)
+
+    def _note(self, record: logging.LogRecord, message: str, argument: object) -> None:
+        note = {"name": "vlog", "msg": message, "args": (argument,), "exc_info": None, "exc_text": None}
+        self._handler.handle(logging.makeLogRecord(vars(record) | note))
