@@ -222,7 +222,8 @@ _PARTS = (
     ),
     Paragraph(
         "A database file is compacted when it exceeds 10 MiB and has doubled since its last compaction. Upstream also "
-        "compacts about once a day, which would erase the log that `pyovn undo` reads."
+        "compacts about once a day, which would erase the log that `pyovn undo` reads. So a file keeps its size "
+        "after most rows were deleted, until you run `ovsdb-server/compact`."
     ),
     Paragraph(
         "Under `ovn-ctl`, a standalone southbound server keeps recent transactions (`--keep-history`), so that a host "
@@ -456,6 +457,7 @@ _PARTS = (
     Entry(
         "A daemon keeps logging the same message, as while it cannot reconnect",
         "It writes the message 100 times in the first hour, and then once an hour, with the number of dropped lines. "
+        "After other news from the same module, such as a connection, it writes the message again a few times. "
         "ACL logs and debug messages are not limited. `vlog/disable-rate-limit` turns the limit off. "
         "Upstream stops logging failed attempts to connect after some seconds.",
     ),
@@ -526,7 +528,8 @@ _PARTS = (
     ),
     Paragraph(
         "The key of a deleted switch or router is usually reused after some thousand new ones, and not before 500. "
-        "That minimum does not hold if `ovn-northd` restarts meanwhile, or if VXLAN leaves no other key. "
+        "That minimum does not hold if VXLAN leaves no other key, or if another implementation or a version before "
+        "26.3.12 has deleted it. After thousands of deletions, the next 500 keys can therefore be above 4,095. "
         "If a new `ovn-northd` fills a lost southbound database, it does not know the old keys. It avoids them only if "
         "the new ones still fit into the first round of the cycle."
     ),

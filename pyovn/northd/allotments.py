@@ -22,6 +22,7 @@ from pyovn.northd.key_positions import (
     had_vxlan,
     retired_key,
     stored_position,
+    stored_resting_keys,
 )
 from pyovn.northd.keys import MAX_DATAPATH_KEY, START, DatapathKeys, Keys, Position
 from pyovn.northd.router import route_tables, routing_numbers
@@ -247,7 +248,8 @@ class Allotments:
         )
         self._datapath_keys.touched[DATAPATHS] = None
         # These keys stop resting when their owners claim them, unless the owners were deleted meanwhile.
-        for key in sorted(bound[DATAPATHS] - self._datapath_keys.taken(DATAPATHS)):
+        resting = bound[DATAPATHS] | stored_resting_keys(db)
+        for key in sorted(resting - self._datapath_keys.taken(DATAPATHS)):
             self._datapath_keys.rest(key)
         datapaths = db.items(DATAPATH_KEYS)
         self._follow_datapaths(datapaths, set())
@@ -290,9 +292,13 @@ class Allotments:
             if scope in self._port_keys.positions and not bound <= self._port_keys.taken(scope):
                 self._port_keys.touched[scope] = None
         rows: dict[str, Reached | None] = {}
-        for keys in (self._datapath_keys, self._port_keys):
-            rows.update((scope, Reached(keys.positions.get(scope, START))) for scope in keys.touched)
-            keys.touched.clear()
+        datapath_keys = self._datapath_keys
+        if datapath_keys.touched:
+            rows[DATAPATHS] = Reached(datapath_keys.positions.get(DATAPATHS, START), datapath_keys.resting_ahead())
+        for scope in self._port_keys.touched:
+            rows[scope] = Reached(self._port_keys.positions.get(scope, START))
+        datapath_keys.touched.clear()
+        self._port_keys.touched.clear()
         while self._gone_datapaths:
             scope = self._gone_datapaths.pop()
             self._port_keys.positions.pop(scope, None)

@@ -31,6 +31,8 @@ class Reached(NamedTuple):
     """An internal row with the position that the northbound database must have for a scope."""
 
     position: Position
+    resting: tuple[int, ...] = ()
+    """The keys of deleted datapaths that lie shortly ahead of the position."""
 
 
 def holder_of(db: Engine, scope: str) -> Holder | None:
@@ -47,6 +49,8 @@ def position_ids(db: Engine, scope: str) -> dict[str, str]:
         return {}
     laps, key = reached.position
     ids: dict[str, str] = {GlobalIds.ovn_last_tunnel_key: f"{key}/{laps}" if laps else str(key)}
+    if scope == DATAPATHS:
+        ids[GlobalIds.ovn_resting_keys] = ",".join(map(str, reached.resting))
     if scope == DATAPATHS and db.every(sb.Encap):
         ids[GlobalIds.ovn_vxlan_keys] = "true" if shares_tunnel_ids(db) else ""
     return ids
@@ -63,6 +67,17 @@ def stored_position(db: Engine, scope: str) -> Position | None:
         key, _, laps = holder.external_ids[GlobalIds.ovn_last_tunnel_key].partition("/")
         found.append(Position(whole_number(laps), whole_number(key)))
     return max(found, default=None)
+
+
+def stored_resting_keys(db: Engine) -> set[int]:
+    """The resting keys that belong to the `stored_position` of the datapaths."""
+    top = holder_of(db, DATAPATHS)
+    words = GlobalIds.ovn_resting_keys(top.external_ids).split(",") if top else []
+    keys = {whole_number(word) for word in words}
+    remembered = db.get(Reached, DATAPATHS)
+    if remembered is not None and remembered.position == stored_position(db, DATAPATHS):
+        keys.update(remembered.resting)
+    return keys - {0}
 
 
 def had_vxlan(db: Engine) -> bool:

@@ -280,7 +280,7 @@ class Keys:
         taken = self._scope(request).taken
         laps, last = self.positions.get(request.scope, START)
         self.touched[request.scope] = None
-        for key in chain(range(last + 1, end + 1), range(1, min(last, end) + 1)):
+        for key in _cycle_after(last, end):
             if key not in taken and not self._is_avoided(key):
                 self.positions[request.scope] = Position(laps + (key <= last), key)
                 return key
@@ -308,6 +308,25 @@ class DatapathKeys(Keys):
         self._resting.pop(key, None)
         self._resting[key] = self._assigned + REST
 
+    def resting_ahead(self) -> tuple[int, ...]:
+        """The resting keys that the cycle would reach too early, so that the next ovn-northd must know them."""
+        taken = self._scopes[""].taken if "" in self._scopes else {}
+        _, last = self.positions.get("", START)
+        found = []
+        usable = 0
+        for key in _cycle_after(last, self._end_of_cycle(len(taken))):
+            if usable >= REST or len(found) == len(self._resting):
+                break
+            if key in self._resting:
+                found.append(key)
+            elif key not in taken and key not in HOST_TABLES:
+                usable += 1
+        return tuple(sorted(found))
+
+    def _end_of_cycle(self, taken: int) -> int:
+        needed = taken + len(self._resting) + SPARE
+        return min(max(MAX_VXLAN_DATAPATH_KEY, needed), self.wrap_at, self.highest)
+
     def _give(self, request: KeyRequest, key: int) -> int:
         self._resting.pop(key, None)
         return super()._give(request, key)
@@ -325,8 +344,7 @@ class DatapathKeys(Keys):
             return self._next_free(request)
         self._wake_rested()
         self._assigned += 1
-        needed = len(scope.taken) + len(self._resting) + SPARE
-        return self._next_in_cycle(request, min(max(MAX_VXLAN_DATAPATH_KEY, needed), self.wrap_at, self.highest))
+        return self._next_in_cycle(request, self._end_of_cycle(len(scope.taken)))
 
     def _wake_rested(self) -> None:
         rested = []
@@ -339,6 +357,11 @@ class DatapathKeys(Keys):
 
     def _is_avoided(self, key: int) -> bool:
         return key in self._resting or key in HOST_TABLES
+
+
+def _cycle_after(last: int, end: int) -> Iterator[int]:
+    """The keys from 1 to `end`, beginning after `last`."""
+    return chain(range(last + 1, end + 1), range(1, min(last, end) + 1))
 
 
 def _age(request: KeyRequest) -> tuple[bool, bool, str, int]:

@@ -757,6 +757,9 @@ class GlobalIds(Settings, of="NB_Global.external_ids"):
     down may still use the earlier ones.
     """
 
+    ovn_resting_keys = Text("ovn-resting-keys", "KEY,…", only_here=True)
+    """Written by ovn-northd: the tunnel keys of recently deleted switches and routers, which its cycle must skip."""
+
     ovn_vxlan_keys = Flag("ovn-vxlan-keys", only_here=True)
     """Written by ovn-northd: hosts use VXLAN, so new tunnel keys must be small even after the loss of the southbound
     database.

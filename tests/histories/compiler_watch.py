@@ -19,6 +19,7 @@ COMPILERS_KEYS = (
     "ovn-problem-count",
     "ovn-left-out",
     "ovn-last-tunnel-key",
+    "ovn-resting-keys",
     "ovn-vxlan-keys",
 )
 """The keys in NB_Global's `options` and `external_ids` that ovn-northd may change or remove."""

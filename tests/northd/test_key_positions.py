@@ -148,6 +148,23 @@ def test_key_of_a_deleted_switch_is_not_reused_although_the_cycle_has_come_round
     assert add_switch(pair, "new") == old + 1
 
 
+@pytest.mark.parametrize("successor", ["restarted", "standby"])
+def test_key_of_a_deleted_switch_still_rests_under_the_next_northd(successor):
+    pair = with_host()
+    old = add_switch(pair, "old")
+    move_position(pair, "4095")
+    standby = pair.another_northd() if successor == "standby" else None
+    pair.commit_nb(Delete(nb.LogicalSwitch, by_uuid("old")))
+    assert not restart_differences(pair)
+    if standby is None:
+        restart(pair)
+    else:
+        standby.tick(0.0)
+        pair.hand_over(standby)
+    assert add_switch(pair, "new") == old + 1
+    assert "ovn-resting-keys" not in pair.northbound(nb.NBGlobal)[0].external_ids
+
+
 def test_key_of_a_deleted_switch_is_not_reused_after_a_restore_of_the_northbound_database():
     pair = with_host()
     pair.commit_nb(Delete(nb.LogicalSwitch, []))
