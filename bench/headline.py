@@ -57,6 +57,7 @@ TRAFFIC = {
 }
 COMPILATION = "from an empty southbound until --wait=sb returns, s"
 MISS = "CPU for a later miss, µs"
+LEADER_LOST = "the leader loses its power: elapsed until the relays have a new port, s"
 START = {"cpu": "Start (s of CPU)", "megabytes": "Memory (MB)"}
 TABLES = {
     "one-host": Table(
@@ -135,6 +136,30 @@ TABLES = {
             "a tenant is added, ms": "A tenant is added (ms of CPU)",
             "a MAC binding in a flood, ms": "A MAC binding in a flood (ms of CPU)",
             "the longest silence during changes, s": "Longest silence during these changes (s of CPU)",
+        },
+        keeps_databases=True,
+    ),
+    "clusters": Table(
+        "clusters.py",
+        ("700", "12"),
+        "{column}|{row}",
+        DAEMONS,
+        {
+            "a new port: the active ovn-northd, ms": "`ovn-northd` compiles a new port (ms of CPU)",
+            "a new tenant with a router: the active ovn-northd, ms": "It compiles a tenant with a router (ms of CPU)",
+            "a new tenant with a router: a standby, ms": "A standby follows that tenant (ms of CPU)",
+            "first takeover until a new port is written, s": "A standby's first takeover, with a new port (s of CPU)",
+            "restart of ovn-northd, s": "Restart of `ovn-northd` (s of CPU)",
+            "memory of the active ovn-northd, MB": "Memory of the active `ovn-northd` (MB)",
+            "memory of a standby, MB": "Memory of a standby (MB)",
+            "peak memory of a relay, MB": "Peak memory of a relay (MB)",
+            "a relay leaves a silent member: elapsed, s": "A relay leaves a member that has lost its power (s)",
+            LEADER_LOST: "The leader loses its power, until the relays have a new port (s)",
+            "datagrams lost during these failures": "Datagrams lost during these two failures",
+            "a host's first VM, with ovn-monitor-all: the members, ms": "A host's first VM, without relays (ms of CPU)",
+            "a host's first VM, without ovn-monitor-all: the members, ms": "The same without `ovn-monitor-all`",
+            "a host's download when the flows' external_ids change, kB": "A host's download when the flows' "
+            "`external_ids` change (kB)",
         },
         keeps_databases=True,
     ),

@@ -9,47 +9,21 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
-import subprocess
 import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from pathlib import Path
-
-from startup import find_program
 
 from pyovn.command_io.blocking import CallError
 from pyovn.schemas import sb
 from support import fleet_network as network
 from support.fleet_site import ROLE, Site, free_port, select, wait_until
+from support.raft import Cluster
 from support.reference import transact
 from support.tenants import Figures, Node
 
-MEMBERS = ("sb0", "sb1", "sb2")
 RELAYS = ("relay0", "relay1")
-ELECTION_MS = 10_000
-"""Longer than a member needs to send all rows to a relay or ovn-northd."""
 WRITE_S = 0.1
-
-
-def start_cluster(site: Site) -> Node:
-    cluster = site.node("cluster", Path(os.environ["PYOVN_REFERENCE"]))
-    raft = [f"unix:{cluster.path}/{name}.raft" for name in MEMBERS]
-    cluster.run(
-        "ovsdb-tool",
-        f"--election-timer={ELECTION_MS}",
-        "create-cluster",
-        cluster.path / "sb0.db",
-        site.server.path / "sb.db",
-        raft[0],
-    )
-    for name, address in zip(MEMBERS, raft):
-        if name != MEMBERS[0]:
-            cluster.run("ovsdb-tool", "join-cluster", cluster.path / f"{name}.db", sb.SCHEMA, address, raft[0])
-        cluster.serve(name)
-        cluster.run("ovsdb-client", "-vconsole:off", "wait", cluster.remote(name), sb.SCHEMA, "connected")
-    return cluster
 
 
 def start_relays(site: Site, sources: str) -> Node:
@@ -66,20 +40,6 @@ def start_relays(site: Site, sources: str) -> Node:
         front.run("ovsdb-client", "-vconsole:off", "wait", front.remote(name), sb.SCHEMA, "connected")
         site.remotes.append(f"ssl:127.0.0.1:{port}")
     return front
-
-
-def leader_of(cluster: Node) -> str:
-    for name in cluster.running:
-        command = [
-            find_program(cluster.programs, "ovs-appctl"),
-            "-t",
-            cluster.path / f"{name}.ctl",
-            "cluster/status",
-            sb.SCHEMA,
-        ]
-        if "Role: leader" in subprocess.run(command, check=True, capture_output=True, text=True).stdout:
-            return name
-    return ""
 
 
 class Writer:
@@ -129,8 +89,8 @@ def behind_relays(site: Site, asked: argparse.Namespace) -> Figures:
     site.new_crowd()
     site.central.stop("northd")
     site.server.stop("sb")
-    cluster = start_cluster(site)
-    sources = ",".join(map(cluster.remote, MEMBERS))
+    cluster = Cluster(site, "sb", sb.SCHEMA, site.server.path / "sb.db", "127.0.2")
+    sources = ",".join(map(cluster.node.remote, cluster.addresses))
     site.central.compile(sources)
     front = start_relays(site, sources)
     site.central.sb = front.client(RELAYS[-1])
@@ -152,11 +112,11 @@ def behind_relays(site: Site, asked: argparse.Namespace) -> Figures:
         node.running[name].kill()
         node.stop(name)
 
-    yield from after_fault(site, "the leader is killed", front, lambda: kill(cluster, leader_of(cluster)))
+    yield from after_fault(site, "the leader is killed", front, lambda: kill(cluster.node, cluster.leader()))
     yield from after_fault(site, "a relay is killed", front, lambda: kill(front, RELAYS[0]))
     writer.is_over.set()
     writer.thread.join()
-    site.central.sb = cluster.client(leader_of(cluster))
+    site.central.sb = cluster.node.client(cluster.leader())
     stored = {row["ip"] for row in select(site.central, "MAC_Binding", "ip")}
     yield "acknowledged writes", len(writer.acknowledged)
     yield "acknowledged writes that were lost", len(set(writer.acknowledged) - stored)

@@ -212,10 +212,14 @@ class Site(ExitStack):
         self.central.sb = self.server.client("sb")
         select(self.central, "SB_Global", "nb_cfg")
 
-    def host(self, name: str, number: int, remote: str, ports: Sequence[str]) -> Host:
-        """Start a real host's database and switch."""
-        host = self.enter_context(closing(Host(self.work / f"{name}-{time.monotonic_ns()}", self.programs)))
-        host.begin(0, remote, ports)
+    def host(self, name: str, number: int, remote: str, ports: Sequence[str], switch: Path | None = None) -> Host:
+        """Start a real host's database and switch.
+
+        `switch` names another directory for these two programs. That switch also has real tunnels, to carry traffic.
+        """
+        folder = self.work / f"{name}-{time.monotonic_ns()}"
+        host = self.enter_context(closing(Host(folder, switch or self.programs)))
+        host.begin(0, remote, ports, has_tunnels=switch is not None)
         settings = {
             "system-id": name,
             "hostname": name,
@@ -235,38 +239,43 @@ class Site(ExitStack):
         return host
 
     def start_controller(self, host: Host, name: str) -> None:
-        host.daemon("agent", "ovn-controller", *self.certificates.options(name), host.remote("db"))
+        host.daemon(
+            "agent", "ovn-controller", *self.certificates.options(name), host.remote("db"), programs=self.programs
+        )
 
-    def compute_host(self, number: int, remote: str) -> Host:
+    def compute_host(self, number: int, remote: str, switch: Path | None = None) -> Host:
         """Start a real compute host, and wait until its ports are up."""
         name = network.host_name(number)
         ports = network.vms_of(number, self.shape.hosts)
-        host = self.host(name, number, remote, ports)
+        host = self.host(name, number, remote, ports, switch)
         self.start_controller(host, name)
         for port in ports:
             host.await_installed(port)
         settle(host, names=["agent"], share=0.05)
         return host
 
-    def record(self) -> None:
-        """Read the requests of host 0 at its start and after a lost connection. The first run records them."""
-        file = (
-            self.shape.folder
-            / f"{'ours' if self.programs == OURS else 'reference'}{'-all' * self.shape.monitors_all}.json"
-        )
+    def record(self, server: Path | None = None, kind: str = "") -> None:
+        """Read the requests of host 0 at its start and after a lost connection. The first run records them.
+
+        They depend on the kind of server. `server` is the socket of another one than the site's, and `kind` names it.
+        """
+        implementation = "ours" if self.programs == OURS else "reference"
+        file = self.shape.folder / f"{implementation}{kind}{'-all' * self.shape.monitors_all}.json"
         if not file.exists():
-            recorder = Recorder(self.work / "proxy", self.server.path / "sb.sock")
-            host = self.compute_host(0, f"unix:{self.work}/proxy")
+            proxy = self.work / f"{file.stem}.proxy"
+            recorder = Recorder(proxy, server or self.server.path / "sb.sock")
+            host = self.compute_host(0, f"unix:{proxy}")
             recorder.cut()
             assert wait_until(lambda: "monitor_cond_since" in str(recorder.connections[1:]))
             settle(host, self.server, names=["agent", "sb"], share=0.05)
             host.close()
             file.write_text(json.dumps({"cold": recorder.connections[0], "again": recorder.connections[1]}))
+        self._steps = {}
         self._recorded = json.loads(file.read_text())
-        for request in (
-            request for step in self._recorded["again"] for request in step if request["method"] == "monitor_cond_since"
-        ):
-            request["params"][3] = NO_TRANSACTION
+        for step in self._recorded["again"]:
+            for request in step:
+                if request["method"] == "monitor_cond_since":
+                    request["params"][3] = NO_TRANSACTION
 
     def light_hosts(self, real: int, count: int) -> list[int]:
         """The numbers of `count` hosts that are not real, or of all for 0."""

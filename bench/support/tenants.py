@@ -120,9 +120,10 @@ class Node(Folder):
         super().__init__(path)
         self.programs = programs
 
-    def daemon(self, name: str, program: str, *words: str | Path) -> None:
+    def daemon(self, name: str, program: str, *words: str | Path, programs: Path | None = None) -> None:
+        """Start a daemon from the machine's own programs, or from those in the directory `programs`."""
         logged = (f"--unixctl={self.path}/{name}.ctl", f"--log-file={self.path}/{name}.log")
-        self.start(name, find_program(self.programs, program), *QUIET, *logged, *words)
+        self.start(name, find_program(programs or self.programs, program), *QUIET, *logged, *words)
 
     def run(self, program: str, *words: str | Path) -> None:
         """Run a program to completion and discard its output."""
@@ -196,8 +197,8 @@ class Central(Node):
 class Host(Node):
     """A hypervisor: ovsdb-server, ovs-vswitchd with dummy devices, and ovn-controller."""
 
-    def begin(self, number: int, southbound: str, ports: Sequence[str]) -> None:
-        """Start ovsdb-server and ovs-vswitchd, but not ovn-controller."""
+    def begin(self, number: int, southbound: str, ports: Sequence[str], *, has_tunnels: bool = False) -> None:
+        """Start ovsdb-server and ovs-vswitchd, but not ovn-controller. Without `has_tunnels`, these are dummies."""
         self.create("db", vswitch)
         self.serve("db")
         self.db = self.client("db")
@@ -212,7 +213,8 @@ class Host(Node):
             *(f"external_ids:{key}={settings[key]}" for key in settings),
         )
         self.point_to(southbound)
-        self.daemon("switch", "ovs-vswitchd", "--enable-dummy=override", "--disable-system", self.remote("db"))
+        dummies = "system" if has_tunnels else "override"
+        self.daemon("switch", "ovs-vswitchd", f"--enable-dummy={dummies}", "--disable-system", self.remote("db"))
         self.vsctl("add-br", "br-int", "--", "set", "Bridge", "br-int", "fail_mode=secure")
         if ports:
             self.plug(ports)

@@ -1,0 +1,371 @@
+"""Measure pyovn's ovn-northd, relays and ovn-controller around upstream's Raft clusters, beside an all-upstream cloud.
+
+    sudo PYOVN_REFERENCE=DIRECTORY python bench/clusters.py [--of NAME] [--keep DIR] [--json] [HOSTS]
+
+The cloud is that of `fleet_network.py`, with as many tenants as hosts. It has two clusters of three members, three
+ovn-northd, and two relays that serve the hosts with TLS and RBAC. Two hosts are real, and exchange traffic through
+upstream's switch. The others are light clients (`crowd.py`). Hosts use `ovn-monitor-all`, unless a title says
+otherwise.
+
+A machine that loses its power sends nothing, not even a reset. So the benchmark drops all packets of its address, in a
+network namespace of its own. Times are CPU time unless a title says otherwise. 700 hosts need about 12 GB of memory.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import resource
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from statistics import median
+from tempfile import TemporaryDirectory
+
+from cloud import with_progress
+from host import OURS
+from startup import reached
+from support import fleet_network as network
+from support.crowd import Client
+from support.dummy_traffic import Traffic, cable
+from support.fleet_relays import RELAYS, start_relays
+from support.fleet_site import Shape, Site, megabytes, settle, uuids, wait_until
+from support.raft import Cluster
+from support.reference import print_rounds, transact
+from support.tenants import Figures, Node
+
+from pyovn.command_io.blocking import BlockingClient
+from pyovn.schemas import nb, sb
+
+NORTHDS = ("northd0", "northd1", "northd2")
+REAL_HOSTS = 2
+TIMES = 3
+"""A small change is measured this often, after a first one."""
+IN_NAMESPACE = "PYOVN_BENCH_IN_NAMESPACE"
+
+
+class Cloud:
+    """The clusters, and the daemons of one implementation around them."""
+
+    def __init__(self, site: Site) -> None:
+        self.site = site
+        self.size = site.shape.hosts
+        site.begin()
+        site.central.stop("northd")
+        site.central.stop("nb")
+        site.server.stop("sb")
+        self.nb = Cluster(site, "nb", nb.SCHEMA, site.central.path / "nb.db", "127.0.1")
+        self.sb = Cluster(site, "sb", sb.SCHEMA, site.server.path / "sb.db", "127.0.2")
+        self.northds = site.node("northds", site.programs)
+        self.connect_to_leaders()
+        self._new_ports = 0
+
+    def light_hosts(self, remotes: list[str], server: Path, *, monitors_all: bool = True) -> list[Client]:
+        """Clients that behave as a real host does towards the server with the socket `server`.
+
+        They ask only for changes, because upstream's servers cannot send all rows to all of them at once.
+        """
+        self.site.shape = self.site.shape._replace(monitors_all=monitors_all)
+        self.site.record(server, f"-{server.parent.name}")
+        self.site.remotes = remotes
+        return [self.site.client(number, has_rows=False) for number in self.site.light_hosts(REAL_HOSTS, 0)]
+
+    def attach(self, clients: list[Client]) -> None:
+        """Connect these light clients in place of the present ones."""
+        self.site.new_crowd()
+        for client in clients:
+            self.site.crowd.add(client)
+            assert wait_until(lambda: self.site.crowd.behind < 50)
+        assert wait_until(lambda: not self.site.crowd.behind)
+
+    def connect_to_leaders(self) -> None:
+        self.site.central.nb = self.nb.node.client(self.nb.leader())
+        self.site.central.sb = self.sb.node.client(self.sb.leader())
+
+    def start_northd(self, name: str) -> None:
+        remotes = f"--ovnnb-db={','.join(self.nb.remotes)}", f"--ovnsb-db={','.join(self.sb.remotes)}"
+        self.northds.daemon(name, "ovn-northd", *remotes, *self.site.certificates.options("central"))
+
+    def ask_northd(self, name: str, command: str) -> str:
+        client = reached(f"unix:{self.northds.path}/{name}.ctl")
+        try:
+            return str(client.call(command, []))
+        finally:
+            client.close()
+
+    def active_northd(self) -> str:
+        return next(name for name in self.northds.running if "active" in self.ask_northd(name, "status"))
+
+    def add_port(self) -> str:
+        """Add a port, and wait until the southbound database has it."""
+        number = network.VMS + self._new_ports
+        self._new_ports += 1
+        self.site.central.commit_and_wait(network.later_vm(self.size - 1, number))
+        return f"vm-N{self.size - 1}-{number}"
+
+    def settle(self) -> None:
+        """Wait until ovn-northd is idle. The servers never are, because of the hosts' probes."""
+        assert wait_until(lambda: not self.site.crowd.behind)
+        settle(self.northds)
+
+    def northd_times(self, work: Callable[[], object]) -> dict[str, float]:
+        """The CPU seconds that each ovn-northd spends on `work` and its consequences."""
+        before = {name: self.northds.cpu_s(name) for name in self.northds.running}
+        work()
+        self.settle()
+        return {name: self.northds.cpu_s(name) - before[name] for name in self.northds.running}
+
+    def cut_off(self, member: str) -> None:
+        """Cut the power of a southbound member."""
+        address = self.sb.addresses[member]
+        rules = f"ip daddr {address} drop; ip saddr {address} drop;"
+        nft(f"table ip power {{ chain input {{ type filter hook input priority 0; {rules} }}; }}")
+        self.sb.node.running[member].kill()
+        self.sb.node.stop(member)
+
+    def power_on(self, member: str) -> None:
+        nft("delete table ip power")
+        self.sb.start(member)
+
+
+def nft(commands: str) -> None:
+    subprocess.run(["nft", "-f", "-"], input=commands, text=True, check=True)
+
+
+def starts(cloud: Cloud) -> Figures:
+    """Start ovn-northd over a southbound database that is already right, and then two standbys."""
+    first, *standbys = NORTHDS
+    # Upstream's ovn-northd rewrites some of pyovn's rows at its first start.
+    cloud.start_northd(first)
+    cloud.site.central.commit_and_wait([])
+    cloud.settle()
+    cloud.northds.stop(first)
+
+    cloud.start_northd(first)
+    cloud.site.central.commit_and_wait([])
+    yield "restart of ovn-northd, s", cloud.northds.cpu_s(first)
+    cloud.settle()
+    yield "memory of the active ovn-northd, MB", megabytes(cloud.northds, first)
+
+    for name in standbys:
+        cloud.start_northd(name)
+        assert wait_until(lambda name=name: cloud.ask_northd(name, "sb-connection-status") == "connected\n")
+        settle(cloud.northds, cloud.sb.node, share=0.05)
+    yield "start of a standby, s", cloud.northds.cpu_s(standbys[0])
+    yield "memory of a standby, MB", megabytes(cloud.northds, standbys[0])
+
+
+def changes(cloud: Cloud) -> Figures:
+    def add_tenant(turn: int) -> None:
+        cloud.site.central.commit_and_wait(network.tenant(cloud.size + turn, is_distributed=False))
+
+    active = cloud.active_northd()
+    standby = next(name for name in NORTHDS if name != active)
+    kinds = {"a new port": lambda _: cloud.add_port(), "a new tenant with a router": add_tenant}
+    for title, change in kinds.items():
+        times = [cloud.northd_times(lambda turn=turn, change=change: change(turn)) for turn in range(TIMES + 1)]
+        yield f"{title}: the active ovn-northd, ms", 1e3 * median(each[active] for each in times[1:])
+        yield f"{title}: a standby, ms", 1e3 * median(each[standby] for each in times[1:])
+
+
+def takeover(cloud: Cloud) -> Figures:
+    """The active ovn-northd loses its power, and a standby takes over for the first time."""
+    active = cloud.active_northd()
+    before = {name: cloud.northds.cpu_s(name) for name in NORTHDS}
+    began = time.monotonic()
+    # Its connections stay open, and the server has to notice that they are silent.
+    cloud.northds.running[active].send_signal(signal.SIGSTOP)
+    cloud.add_port()
+    spent = {name: cloud.northds.cpu_s(name) - before[name] for name in NORTHDS}
+    yield "first takeover until a new port is written: elapsed, s", time.monotonic() - began
+    cloud.northds.running[active].kill()
+    cloud.northds.stop(active)
+    yield "first takeover until a new port is written, s", spent[cloud.active_northd()]
+    cloud.settle()
+
+
+def first_vms(cloud: Cloud) -> Figures:
+    """A new host gets its first VM, while all hosts are connected to the members themselves."""
+    central = cloud.site.central
+    newcomer = cloud.size
+    for monitors_all in (True, False):
+        cloud.site.new_crowd()
+        leader = cloud.sb.node.path / f"{cloud.sb.leader()}.sock"
+        cloud.attach(cloud.light_hosts(cloud.sb.remotes, leader, monitors_all=monitors_all))
+        spent = []
+        for _ in range(TIMES + 1):
+            name = network.host_name(newcomer)
+            transact(central.sb, sb.SCHEMA, network.chassis(name, newcomer + len(network.GATEWAYS)))
+            newcomer += 1
+            bind = network.update(
+                "Port_Binding", "logical_port", cloud.add_port(), chassis=uuids(central, "Chassis")[name]
+            )
+            spent.append(members_time(cloud, lambda bind=bind: transact(central.sb, sb.SCHEMA, [bind])))
+        condition = "with" if monitors_all else "without"
+        yield f"a host's first VM, {condition} ovn-monitor-all: the members, ms", 1e3 * median(spent[1:])
+
+
+def members_time(cloud: Cloud, work: Callable[[], object]) -> float:
+    """The CPU seconds of the southbound members for `work`, without those that they spend when nothing changes."""
+    cloud.settle()
+    spent = []
+    duration_s = 0.0
+    for step in (work, None):
+        began = time.monotonic()
+        before = cloud.sb.cpu_s()
+        if step is None:
+            time.sleep(duration_s)
+        else:
+            step()
+            cloud.settle()
+            settle(cloud.sb.node, share=0.1)
+            duration_s = time.monotonic() - began
+        spent.append(cloud.sb.cpu_s() - before)
+    return spent[0] - spent[1]
+
+
+def behind_relays(cloud: Cloud) -> Figures:
+    site = cloud.site
+    site.new_crowd()
+    front = start_relays(site, ",".join(cloud.sb.remotes))
+    relays = site.remotes
+    light_hosts = partial(cloud.light_hosts, relays, front.path / f"{RELAYS[0]}.sock")
+    cloud.attach(light_hosts()[:1])
+    yield from rewritten_flows(cloud, front)
+
+    reference = Path(os.environ["PYOVN_REFERENCE"])
+    site.hosts = [site.compute_host(number, ",".join(relays), switch=reference) for number in range(REAL_HOSTS)]
+    cable(site.hosts)
+    cloud.attach(light_hosts())
+    warming = Traffic(site.hosts)
+    assert wait_until(lambda: warming.received, 60), "the hosts' traffic does not arrive"
+    warming.stop()
+
+    traffic = Traffic(site.hosts)
+    yield from silent_source(cloud, front.running[RELAYS[0]].pid, front.client(RELAYS[0]))
+    yield from silent_leader(cloud, [front.client(name) for name in RELAYS])
+    yield "datagrams lost during these failures", traffic.stop()
+    yield "datagrams sent", traffic.sent
+    yield "peak memory of a relay, MB", megabytes(front, RELAYS[0], "VmHWM")
+
+
+def rewritten_flows(cloud: Cloud, front: Node) -> Figures:
+    """Change `external_ids` of all flows, as upstream's ovn-northd does after an upgrade. One host is connected."""
+    crowd = cloud.site.crowd
+    before = crowd.counts["bytes"]
+    mutation = ["external_ids", "insert", network.pairs({"upgraded": "true"})]
+    rewrite = {"op": "mutate", "table": "Logical_Flow", "where": [], "mutations": [mutation]}
+    transact(cloud.site.central.sb, sb.SCHEMA, [rewrite])
+    for _ in range(2):
+        cloud.settle()
+        settle(cloud.sb.node, front, share=0.05)
+    yield "a host's download when the flows' external_ids change, kB", (crowd.counts["bytes"] - before) / 1e3
+
+
+def await_mark(cloud: Cloud, servers: list[BlockingClient]) -> None:
+    """Write a mark to the southbound leader, and wait until these servers have it."""
+    mark = network.pairs({"mark": str(time.monotonic_ns())})
+    update = {"op": "update", "table": "SB_Global", "where": [], "row": {"external_ids": mark}}
+    transact(cloud.site.central.sb, sb.SCHEMA, [update])
+    query = {"op": "select", "table": "SB_Global", "where": [["external_ids", "==", mark]], "columns": ["nb_cfg"]}
+    for server in servers:
+        assert wait_until(lambda server=server: transact(server, sb.SCHEMA, [query])[0]["rows"])
+
+
+def silent_source(cloud: Cloud, relay_pid: int, relay: BlockingClient) -> Figures:
+    """The follower from which a relay gets its rows loses its power."""
+    sockets = subprocess.check_output(["ss", "-Htnp", f"dport = :{cloud.sb.port}"], text=True).splitlines()
+    (line,) = [line for line in sockets if f"pid={relay_pid}," in line]
+    source = next(member for member, address in cloud.sb.addresses.items() if f"{address}:{cloud.sb.port}" in line)
+    if source == cloud.sb.leader():
+        cloud.sb.appctl(source, "cluster/failure-test", "transfer-leadership")
+        assert wait_until(lambda: cloud.sb.leader() != source)
+        cloud.connect_to_leaders()
+        cloud.add_port()
+        cloud.settle()
+
+    # A relay counts the silence from the last message.
+    await_mark(cloud, [relay])
+    began = time.monotonic()
+    cloud.cut_off(source)
+    await_mark(cloud, [relay])
+    yield "a relay leaves a silent member: elapsed, s", time.monotonic() - began
+    cloud.power_on(source)
+    settle(cloud.sb.node, share=0.05)
+
+
+def silent_leader(cloud: Cloud, relays: list[BlockingClient]) -> Figures:
+    """The southbound leader loses its power, so that the lock of ovn-northd is given anew."""
+    hosts = cloud.site.hosts
+    began = time.monotonic()
+    counts = cloud.site.crowd.counts.copy()
+    controllers_before = sum(host.cpu_s("agent") for host in hosts)
+
+    def fail_over() -> None:
+        cloud.cut_off(cloud.sb.leader())
+        cloud.add_port()
+        cloud.connect_to_leaders()
+        await_mark(cloud, relays)
+        elapsed.append(time.monotonic() - began)
+
+    elapsed: list[float] = []
+    spent = cloud.northd_times(fail_over)
+    title = "the leader loses its power"
+    yield f"{title}: elapsed until the relays have a new port, s", elapsed[0]
+    yield f"{title}: all ovn-northd, s", sum(spent.values())
+    yield f"{title}: a real ovn-controller, s", (sum(host.cpu_s("agent") for host in hosts) - controllers_before) / 2
+    yield f"{title}: hosts that downloaded again", (cloud.site.crowd.counts - counts)["downloaded"]
+
+
+def measured(programs: Path, asked: argparse.Namespace) -> Figures:
+    with Site(Shape(asked.hosts, is_distributed=False, monitors_all=True, kept=asked.keep), programs) as site:
+        cloud = Cloud(site)
+        for part in (starts, changes, takeover, first_vms, behind_relays):
+            yield from part(cloud)
+
+
+def options(kept: Path) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--of", default="", metavar="NAME")
+    parser.add_argument("--keep", type=lambda text: Path(text).absolute(), default=kept, metavar="DIR")
+    parser.add_argument("--json", action="store_true")
+    parser.add_argument("hosts", type=int, nargs="?", default=700)
+    asked = parser.parse_args()
+    if asked.hosts < network.VMS + REAL_HOSTS:
+        parser.error(f"there must be at least {network.VMS + REAL_HOSTS} hosts")
+    if "PYOVN_REFERENCE" not in os.environ or os.geteuid():
+        parser.error("this benchmark needs root and PYOVN_REFERENCE")
+    return asked
+
+
+def enter_namespace() -> None:
+    """Run this program again in a new network namespace, unless it is there already."""
+    if IN_NAMESPACE not in os.environ:
+        os.environ[IN_NAMESPACE] = "1"
+        os.execvp("unshare", ["unshare", "--net", sys.executable, *sys.argv])
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+
+
+def main() -> None:
+    options(Path())
+    enter_namespace()
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    results = {}
+    with TemporaryDirectory(prefix="clusters") as kept:
+        asked = options(Path(kept))
+        for name, programs in {"ours": OURS, "reference": Path(os.environ["PYOVN_REFERENCE"])}.items():
+            if asked.of in name:
+                results[name] = list(with_progress(name, measured(programs, asked)))
+    if asked.json:
+        print(json.dumps({name: dict(figures) for name, figures in results.items()}))
+    else:
+        print_rounds(f"{asked.hosts} hosts", {name: [figures] for name, figures in results.items()})
+
+
+if __name__ == "__main__":
+    main()
