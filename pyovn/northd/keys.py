@@ -312,7 +312,7 @@ class DatapathKeys(Keys):
         """The resting keys that the cycle would reach too early, so that the next ovn-northd must know them."""
         taken = self._scopes[""].taken if "" in self._scopes else {}
         _, last = self.positions.get("", START)
-        found = []
+        found: list[int] = []
         usable = 0
         for key in _cycle_after(last, self._end_of_cycle(len(taken))):
             if usable >= REST or len(found) == len(self._resting):
