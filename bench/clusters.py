@@ -37,7 +37,7 @@ from support.fleet_relays import RELAYS, start_relays
 from support.fleet_site import Shape, Site, megabytes, settle, uuids, wait_until
 from support.raft import Cluster
 from support.reference import print_rounds, transact
-from support.tenants import Figures, Node
+from support.tenants import Figures, Host, Node
 
 from pyovn.command_io.blocking import BlockingClient
 from pyovn.schemas import nb, sb
@@ -102,11 +102,11 @@ class Cloud:
         return next(name for name in self.northds.running if "active" in self.ask_northd(name, "status"))
 
     def add_port(self) -> str:
-        """Add a port, and wait until the southbound database has it."""
-        number = network.VMS + self._new_ports
+        """Add a port to the next tenant, and wait until the southbound database has it."""
+        lap, tenant = divmod(self._new_ports, self.size)
         self._new_ports += 1
-        self.site.central.commit_and_wait(network.later_vm(self.size - 1, number))
-        return f"vm-N{self.size - 1}-{number}"
+        self.site.central.commit_and_wait(network.later_vm(tenant, network.VMS + lap))
+        return f"vm-N{tenant}-{network.VMS + lap}"
 
     def settle(self) -> None:
         """Wait until ovn-northd is idle. The servers never are, because of the hosts' probes."""
@@ -190,43 +190,53 @@ def takeover(cloud: Cloud) -> Figures:
 
 
 def first_vms(cloud: Cloud) -> Figures:
-    """A new host gets its first VM, while all hosts are connected to the members themselves."""
-    central = cloud.site.central
-    newcomer = cloud.size
-    for monitors_all in (True, False):
-        cloud.site.new_crowd()
+    """A real host gets its first VM, while all hosts are connected to the members themselves."""
+    site = cloud.site
+    for number, monitors_all in enumerate((True, False), cloud.size + len(network.GATEWAYS)):
+        site.new_crowd()
         leader = cloud.sb.node.path / f"{cloud.sb.leader()}.sock"
-        cloud.attach(cloud.light_hosts(cloud.sb.remotes, leader, monitors_all=monitors_all))
-        spent = []
-        for _ in range(TIMES + 1):
-            name = network.host_name(newcomer)
-            transact(central.sb, sb.SCHEMA, network.chassis(name, newcomer + len(network.GATEWAYS)))
-            newcomer += 1
-            bind = network.update(
-                "Port_Binding", "logical_port", cloud.add_port(), chassis=uuids(central, "Chassis")[name]
-            )
-            spent.append(members_time(cloud, lambda bind=bind: transact(central.sb, sb.SCHEMA, [bind])))
+        clients = cloud.light_hosts(cloud.sb.host_remotes, leader, monitors_all=monitors_all)
+        for client in clients:
+            # Probes would cost the members more than the VM.
+            client.reconnect.probe_interval_s = 0
+        cloud.attach(clients)
+        name = network.host_name(number)
+        host = site.host(name, number, ",".join(cloud.sb.host_remotes), ())
+        site.start_controller(host, name)
+        assert wait_until(lambda name=name: name in uuids(site.central, "Chassis"))
+
+        spent = [first_vm(cloud, host) for _ in range(TIMES + 1)]
+        host.close()
         condition = "with" if monitors_all else "without"
         yield f"a host's first VM, {condition} ovn-monitor-all: the members, ms", 1e3 * median(spent[1:])
+
+
+def first_vm(cloud: Cloud, host: Host) -> float:
+    port = cloud.add_port()
+
+    def plug() -> None:
+        host.plug([port])
+        host.await_installed(port)
+
+    settle(host, share=0.1)
+    spent = members_time(cloud, plug)
+    host.vsctl("del-port", port)
+    return spent
 
 
 def members_time(cloud: Cloud, work: Callable[[], object]) -> float:
     """The CPU seconds of the southbound members for `work`, without those that they spend when nothing changes."""
     cloud.settle()
-    spent = []
-    duration_s = 0.0
-    for step in (work, None):
-        began = time.monotonic()
-        before = cloud.sb.cpu_s()
-        if step is None:
-            time.sleep(duration_s)
-        else:
-            step()
-            cloud.settle()
-            settle(cloud.sb.node, share=0.1)
-            duration_s = time.monotonic() - began
-        spent.append(cloud.sb.cpu_s() - before)
-    return spent[0] - spent[1]
+    settle(cloud.sb.node, share=0.1)
+    began = time.monotonic()
+    before = cloud.sb.cpu_s()
+    work()
+    cloud.settle()
+    settle(cloud.sb.node, share=0.1)
+    after = cloud.sb.cpu_s()
+    time.sleep(time.monotonic() - began)
+    idle = cloud.sb.cpu_s() - after
+    return after - before - idle
 
 
 def behind_relays(cloud: Cloud) -> Figures:

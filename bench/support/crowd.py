@@ -26,6 +26,8 @@ from pyovn.ovsdb.protocol.reconnect import Action, Reconnect, State
 
 START = b'{"id":'
 SUCCESS = b'"error":null}'
+NO_EXTENSION = b'"error":"unknown method"'
+"""The answer of upstream's server to a request that only pyovn's has. The host then goes on without it."""
 UPDATE = re.compile(rb'\{"id":null,"method":"update3","params":\[\["monid",([^\]]*?)(?:,\d+)?\],"([0-9a-f-]{36})"')
 ROWS = re.compile(rb'\{"id":(\d+),"result":\[(true|false),"([0-9a-f-]{36})"')
 PROBE = b'{"id":"echo","method":"echo","params":[]}'
@@ -217,7 +219,7 @@ class Crowd:
             self._note(client, data[start : start + 200])
             start = data.find(START, start + 1, end)
         errors = data.count(b'"error":', 0, end)
-        successes = errors and data.count(SUCCESS, 0, end)
+        successes = errors and data.count(SUCCESS, 0, end) + data.count(NO_EXTENSION, 0, end)
         client.awaited -= successes
         if errors > successes:
             self._lose(client, "error")

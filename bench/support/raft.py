@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 from pathlib import Path
 
 from startup import find_program
 
-from support.fleet_site import Site, free_port, wait_until
+from support.fleet_site import ROLE, Site, free_port, wait_until
 from support.tenants import Node
 
 ELECTION_MS = 10_000
@@ -38,14 +39,26 @@ class Cluster:
     def remotes(self) -> list[str]:
         return [f"ssl:{address}:{self.port}" for address in self.addresses.values()]
 
+    @property
+    def host_remotes(self) -> list[str]:
+        """The listeners with RBAC. They send no probes, which would cost more than a small change."""
+        return [f"ssl:{address}:{self.port + 2}" for address in self.addresses.values()]
+
     def _file(self, member: str) -> Path:
         return self.node.path / f"{member}.db"
 
     def start(self, member: str) -> None:
         """Start a member, and wait until it has joined."""
         local = self.node.remote(member)
-        remotes = f"--remote=p{local}", f"--remote=pssl:{self.port}:{self.addresses[member]}"
-        self.node.daemon(member, "ovsdb-server", *remotes, *self._options, self._file(member))
+        address = self.addresses[member]
+        remotes = {
+            f"p{local}": {},
+            f"pssl:{self.port}:{address}": {},
+            f"pssl:{self.port + 2}:{address}": {"role": ROLE, "inactivity-probe": 0},
+        }
+        config = self.node.path / f"{member}.json"
+        config.write_text(json.dumps({"remotes": remotes, "databases": {str(self._file(member)): {}}}))
+        self.node.daemon(member, "ovsdb-server", f"--config-file={config}", *self._options)
         self.node.run("ovsdb-client", "-vconsole:off", "wait", local, self.database, "connected")
 
     def appctl(self, member: str, *words: str) -> str:
