@@ -7,7 +7,9 @@ from pyovn.runtime.process.census import CACHES
 
 BOUNDED_CLASSES = ("History", "LogRate", "Past", "PortNumbers", "SharedValues", "Stopwatch", "Upcalls")
 """The classes whose instances fill up over time. Like the caches, each has a bound."""
-BOUNDED = (CACHES, *BOUNDED_CLASSES)
+BOUNDED_VARIABLES = ("pyovn.openflow.wire.oxm._satisfied",)
+"""A cache that clears itself when it has 4,096 entries."""
+BOUNDED = (CACHES, *BOUNDED_CLASSES, *BOUNDED_VARIABLES)
 
 
 class Census(NamedTuple):

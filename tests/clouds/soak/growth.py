@@ -17,8 +17,8 @@ from statistics import median
 from pyovn.runtime.process.census import CACHES
 from tests.growth.census import BOUNDED, BOUNDED_CLASSES, parse_census
 
-MIN_RUN_S = 1800
-"""A shorter run has too few censuses."""
+MIN_RUN_S = 3000
+"""A shorter run has only three or four censuses of a daemon in each quarter, so one step can pass for a leak."""
 CENSUSES_AT_ONCE = 2
 MB = 1_000_000
 
@@ -120,7 +120,7 @@ class History:
         sizes = []
         for census in self.censuses:
             in_caches = census.in_use - census.in_use_without_caches
-            sizes.append(in_caches + sum(census.bytes[name] for name in BOUNDED_CLASSES))
+            sizes.append(in_caches + sum(census.bytes[owner] for owner in BOUNDED if owner != CACHES))
         return sizes
 
     def report(self):
