@@ -94,7 +94,7 @@ class Cloud:
     def ask_northd(self, name: str, command: str) -> str:
         client = reached(f"unix:{self.northds.path}/{name}.ctl")
         try:
-            return str(client.call(command, []))
+            return str(client.call(command, [])).strip()
         finally:
             client.close()
 
@@ -154,7 +154,7 @@ def starts(cloud: Cloud) -> Figures:
 
     for name in standbys:
         cloud.start_northd(name)
-        assert wait_until(lambda name=name: cloud.ask_northd(name, "sb-connection-status") == "connected\n")
+        assert wait_until(lambda name=name: cloud.ask_northd(name, "sb-connection-status") == "connected")
         settle(cloud.northds, cloud.sb.node, share=0.05)
     yield "start of a standby, s", cloud.northds.cpu_s(standbys[0])
     yield "memory of a standby, MB", megabytes(cloud.northds, standbys[0])
