@@ -10,12 +10,15 @@ import pyovn
 from pyovn.cli import without_effect
 from pyovn.cli.services import ovn, ovs
 from pyovn.cli.services.settings import Folders, ovn_defaults, ovs_defaults, parse
+from pyovn.core.tls_settings import TlsSettings
 from pyovn.daemons.real.program import help_text, shared_options
 from pyovn.manual import compatibility
 from pyovn.manual.programs import DAEMONS
 from tests.runtime.processes import Place
 
 PLACE = Folders("/run/x", "/var/x", "/log/x", "/etc/x")
+TLS_OPTIONS = {name.replace("_", "-") for name in TlsSettings.__dataclass_fields__}
+"""These options are read by the names of their fields."""
 
 
 def idle(program):
@@ -34,7 +37,7 @@ def source():
 def test_each_daemon_option_is_used_in_the_source_or_documented_as_ignored(program):
     accepted = {option.name for group in (program.options, *shared_options(program).values()) for option in group}
     assert idle(program.name) <= accepted
-    assert not [name for name in accepted - idle(program.name) if f'"{name}"' not in source()]
+    assert not [name for name in accepted - idle(program.name) - TLS_OPTIONS if f'"{name}"' not in source()]
     for name in idle(program.name):
         assert re.search(rf"--{name}\S*\s+has no effect", help_text(program, {}))
 
