@@ -137,8 +137,9 @@ def frozen_by_takeover(roots: Iterable[sb.SBGlobal], all_chassis: Iterable[Host 
     if not hosts:
         return ""
     return printable(
-        f"pyovn's ovn-northd changes the version from {version} to {INTERNAL_VERSION}, so upstream's ovn-controller on "
-        f"{some_of(hosts)} applies no more changes if {HostIds.ovn_match_northd_version} is set there"
+        f"when pyovn's ovn-northd is active, it changes the version from {version} to {INTERNAL_VERSION}, so "
+        f"upstream's ovn-controller on {some_of(hosts)} applies no more changes if "
+        f"{HostIds.ovn_match_northd_version} is set there"
     )
 
 
