@@ -222,3 +222,16 @@ def test_sessions_survive_an_empty_database(site, members):
     site.replace_database(database(sb, 3))
     site.run(30)
     assert site.replica.connected and site.sessions == before
+
+
+@pytest.mark.xfail(
+    strict=True,
+    reason="The monitor of `ListingGroup` may report the deletion first, which looks as if the host had left the list",
+)
+def test_sessions_survive_a_database_that_is_emptied_without_a_reconnection():
+    """A relay does this when its source was created anew."""
+    site = Site()
+    site.group(["gw1", "gw2"], {"hv1"})
+    site.write(Delete(sb.PortBinding, []), Delete(sb.HAChassisGroup, []), Delete(sb.SBGlobal, []))
+    site.run()
+    assert site.sessions == GATEWAYS
