@@ -385,6 +385,10 @@ _PARTS = (
         "In Linux: leaves 10 seconds on older kernels, such as 6.1.",
     ),
     Entry(
+        "A server's reset with wrong numbers during the handshake",
+        "Counts as a reply, and can close the connection. In Linux 7.3, it does neither.",
+    ),
+    Entry(
         "With dpctl/ct-enable-tcp-seq-chk, a segment whose data or acknowledgment is older than the window",
         "Invalid. The command comes from Open vSwitch's userspace datapath, and follows its rules. With nftables and "
         "`nf_conntrack_tcp_be_liberal=0`, it passes, even after a reset.",

@@ -129,9 +129,9 @@ def _first_difference(script: Script, oracle: Tracker, others: Sequence[Tracker]
     return None
 
 
-def last_timeouts(tracker: Tracker, script: Script) -> list[int]:
-    """The timeouts of a tracker's connections after a script."""
-    return list(_play(tracker, script))[-1].timeouts
+def last_result(tracker: Tracker, script: Script) -> Seen:
+    """A tracker's result for the last step of a script."""
+    return list(_play(tracker, script))[-1]
 
 
 def shrunk(script: Script, oracle: Tracker, tracker: Tracker) -> Script:

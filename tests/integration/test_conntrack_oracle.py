@@ -13,7 +13,8 @@ import pytest
 
 from pyovn.schemas.__main__ import write
 from pyovn.vswitch.datapath.ebpf.kernel import RELEASE
-from tests.conntrack_oracle.comparison import last_timeouts, report
+from pyovn.vswitch.datapath.interface import Status
+from tests.conntrack_oracle.comparison import last_result, report
 from tests.conntrack_oracle.scripts import Ends, Script, Step, script_of
 from tests.conntrack_oracle.trackers import EbpfDatapath, Module, PythonDatapath, Router
 from tests.integration.needs import need
@@ -27,6 +28,7 @@ KNOWN_DIFFERENCES = {
     4027: "the source of an ICMP error about a ping that collided",
 }
 """Seeds that hit a known difference from Linux, which pyovn-differences(7) lists."""
+SYN = 2
 RST = 4
 ACK = 16
 ENDS = Ends(family=6, protocol=6, src=2, dst=20, sport=5060, dport=80)
@@ -47,6 +49,16 @@ STRAY_SYN_ACK = 493
 """A seed on which Linux 6.18.44, one of the former, also differs: after a stray SYN-ACK, it stays in SYN_SENT despite
 the genuine one.
 """
+STRAY_HANDSHAKE_RESET = Script(
+    [
+        Step(ENDS, is_reply=False, flags=SYN, sequence=780_161_367, acknowledgment=0, window=1400),
+        Step(ENDS, is_reply=True, flags=RST | ACK, sequence=0, acknowledgment=4_294_965_311, window=29200),
+    ],
+    3,
+)
+"""The reset does not answer the SYN. Older kernels count it as a reply, as pyovn does, and Linux 7.3 does not."""
+STRAY_HANDSHAKE_RESETS = {94, 120, 174}
+"""The seeds in which a server sends a reset with wrong numbers during the handshake."""
 
 
 @pytest.fixture
@@ -77,10 +89,14 @@ def without_resets(script):
 
 def compare(oracle, others):
     scripts = {seed: script_of(seed) for seed in SEEDS if seed not in KNOWN_DIFFERENCES}
-    (timeout_s,) = last_timeouts(oracle, INEXACT_RESET)
+    (timeout_s,) = last_result(oracle, INEXACT_RESET).timeouts
     expires_early = timeout_s <= CLOSE_TIMEOUT_S
     if expires_early:
         scripts = {seed: without_resets(script) for seed, script in scripts.items() if seed != STRAY_SYN_ACK}
+    ((*_, status),) = last_result(oracle, STRAY_HANDSHAKE_RESET).connections
+    ignores_stray_resets = Status.SEEN_REPLY not in status
+    if ignores_stray_resets:
+        scripts = {seed: script for seed, script in scripts.items() if seed not in STRAY_HANDSHAKE_RESETS}
     reports = (f"seed {seed}: {text}" for seed, script in scripts.items() if (text := report(script, oracle, others)))
     if failures := list(islice(reports, 5)):
         pytest.fail("\n\n".join(failures), pytrace=False)
@@ -88,6 +104,9 @@ def compare(oracle, others):
         pytest.xfail(
             f"this kernel has another timeout after an inexact reset; resets and seed {STRAY_SYN_ACK} were not compared"
         )
+    if ignores_stray_resets:
+        seeds = sorted(STRAY_HANDSHAKE_RESETS)
+        pytest.xfail(f"this kernel ignores a stray reset during the handshake; the seeds {seeds} were not compared")
 
 
 def test_conntrack_of_the_ebpf_and_python_datapaths_agrees_with_nftables(lab):
