@@ -16,7 +16,10 @@ from pyovn.packet.tcp import SYN
 
 SAFE_MTU = 1280
 """The sender's TCP segment size is unknown, so segments are sized for IPv6's minimum MTU."""
+MAX_OPTIONS = 256
+"""The most bytes of IPv6 options that are examined. A segment thus always has room for data."""
 
+_IPV6_OPTIONS = 0, 60
 _IP_IN_IP = {4: b"\x08\x00", 41: b"\x86\xdd"}
 _VXLAN = b"\x08\0\0\0"
 _GENEVE_ETHERNET = b"\x65\x58"
@@ -94,5 +97,18 @@ def _layout(frame: bytes) -> tuple[int, int, int, int, bytes]:
             return l3, l3 + 4 * (first & 0xF), l3 + total, protocol, addresses
     elif eth_type == b"\x86\xdd" and len(frame) >= l3 + 40:
         length, protocol, addresses = _IPV6(frame, l3)
-        return l3, l3 + 40, l3 + 40 + length, protocol, addresses
+        l4, protocol = _after_options(frame, l3 + 40, protocol)
+        return l3, l4, l3 + 40 + length, protocol, addresses
     return 0, 0, 0, 0, b""
+
+
+def _after_options(frame: bytes, at: int, protocol: int) -> tuple[int, int]:
+    """Skip IPv6's hop-by-hop and destination options, up to `MAX_OPTIONS`. Returns the next offset and protocol."""
+    limit = at + MAX_OPTIONS
+    while protocol in _IPV6_OPTIONS and at + 8 <= len(frame):
+        end = at + 8 + 8 * frame[at + 1]
+        if end > limit:
+            break
+        protocol = frame[at]
+        at = end
+    return at, protocol
