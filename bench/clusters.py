@@ -14,7 +14,6 @@ network namespace of its own. Times are CPU time unless a title says otherwise. 
 from __future__ import annotations
 
 import argparse
-import json
 import os
 import resource
 import signal
@@ -36,7 +35,7 @@ from support.dummy_traffic import Traffic, cable
 from support.fleet_relays import RELAYS, start_relays
 from support.fleet_site import Shape, Site, megabytes, settle, uuids, wait_until
 from support.raft import Cluster
-from support.reference import print_rounds, transact
+from support.reference import print_round, transact
 from support.tenants import Figures, Host, Node
 
 from pyovn.command_io.blocking import BlockingClient
@@ -371,10 +370,7 @@ def main() -> None:
         for name, programs in {"ours": OURS, "reference": Path(os.environ["PYOVN_REFERENCE"])}.items():
             if asked.of in name:
                 results[name] = list(with_progress(name, measured(programs, asked)))
-    if asked.json:
-        print(json.dumps({name: dict(figures) for name, figures in results.items()}))
-    else:
-        print_rounds(f"{asked.hosts} hosts", {name: [figures] for name, figures in results.items()})
+    print_round(f"{asked.hosts} hosts", results, as_json=asked.json)
 
 
 if __name__ == "__main__":

@@ -27,7 +27,6 @@ from __future__ import annotations
 
 import argparse
 import compileall
-import json
 import os
 import resource
 import statistics
@@ -41,7 +40,7 @@ from host import OURS
 from support import fleet_network as network
 from support.fleet_relays import behind_relays
 from support.fleet_site import Shape, Site, megabytes, select, settle, uuids, wait_until
-from support.reference import print_rounds, transact
+from support.reference import print_round, transact
 from support.tenants import Figures
 
 import pyovn
@@ -340,10 +339,7 @@ def main() -> None:
             for name, path in implementations.items()
             if asked.of in name
         }
-    if asked.json:
-        print(json.dumps({name: dict(figures) for name, figures in results.items()}))
-    else:
-        print_rounds(f"{asked.hosts} hosts", {name: [figures] for name, figures in results.items()})
+    print_round(f"{asked.hosts} hosts", results, as_json=asked.json)
 
 
 if __name__ == "__main__":

@@ -109,6 +109,14 @@ def transact(client: BlockingClient, database: str, operations: list[dict[str, A
     return results
 
 
+def print_round(heading: str, results: dict[str, list[tuple[str, float]]], *, as_json: bool) -> None:
+    """Print the figures of a single round by implementation."""
+    if as_json:
+        print(json.dumps({name: dict(figures) for name, figures in results.items()}))
+    else:
+        print_rounds(heading, {name: [figures] for name, figures in results.items()})
+
+
 def print_rounds(heading: str, rounds: dict[str, list[list[tuple[str, float]]]]) -> None:
     """Print the median of each figure by implementation.
 
