@@ -3,6 +3,9 @@
 The chassis of a backend's port sends the probes and reports the result in Service_Monitor. A backend without a result
 waits for it while another backend of its VIP is online. Otherwise it is used, so that a new check or a rebuilt
 southbound database drops nothing.
+
+A dead host cannot report that its backends have failed. With `avoid_dead_hosts`, they are left out as long as their VIP
+has another backend in use. Their Service_Monitor rows stay as they are, because `status` belongs to that host.
 """
 
 from __future__ import annotations
@@ -10,7 +13,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.northd.global_options import global_option
+from pyovn.northd.dead_hosts import dead_host_of
+from pyovn.northd.global_options import global_option, is_on
 from pyovn.northd.load_balancers import Balancer, holders
 from pyovn.northd.port_mappings import Mapping, parse_mapping
 from pyovn.northd.southbound.global_rows import made_mac
@@ -168,12 +172,11 @@ def available_backends(db: Engine, balancer: Balancer, vip: Vip) -> str:
 
 
 def _backend_texts(db: Engine, balancer: Balancer, vip: Vip, distributed: bool, checked: bool) -> Iterator[str]:
-    mapped = (probe_of(db, balancer, vip, backend) for backend in vip.backends)
-    probes = [probe for probe in mapped if probe is not None]
+    probes = _mapped(db, balancer, vip)
     if checked:
-        results = [(probe, status(db, probed_backend(balancer, probe))) for probe in probes if is_probed(db, probe)]
-        usable = usable_results({result for _, result in results})
-        probes = [probe for probe, result in results if result in usable]
+        probes = _healthy(db, balancer, probes)
+        avoided = _on_dead_hosts(db, balancer, probes)
+        probes = [probe for probe in probes if probe not in avoided]
     for probe in probes:
         # A distributed load balancer uses only backends on the local chassis, so the action must name each backend's
         # logical port.
@@ -181,6 +184,37 @@ def _backend_texts(db: Engine, balancer: Balancer, vip: Vip, distributed: bool, 
         backend = probe.backend
         address = f"[{backend.address}]" if backend.is_ipv6 else backend.address
         yield f"{port}{address}:{backend.port}"
+
+
+def _mapped(db: Engine, balancer: Balancer, vip: Vip) -> list[Probe]:
+    """The backends that have a valid entry in `ip_port_mappings`."""
+    probes = (probe_of(db, balancer, vip, backend) for backend in vip.backends)
+    return [probe for probe in probes if probe is not None]
+
+
+def _healthy(db: Engine, balancer: Balancer, probes: list[Probe]) -> list[Probe]:
+    """Those backends of a VIP that the results of their health checks allow."""
+    results = [(probe, status(db, probed_backend(balancer, probe))) for probe in probes if is_probed(db, probe)]
+    usable = usable_results({result for _, result in results})
+    return [probe for probe, result in results if result in usable]
+
+
+def _on_dead_hosts(db: Engine, balancer: Balancer, healthy: list[Probe]) -> dict[Probe, str]:
+    """Those of a VIP's healthy backends that are out of use, each with the name of its dead host."""
+    # With a distributed load balancer, no other host uses the backends of a dead one.
+    if not is_on(db, GlobalOptions.avoid_dead_hosts) or balancer.has(LoadBalancerOptions.distributed):
+        return {}
+    hosts = {probe: "" if probe.az else dead_host_of(db, probe.logical_port) for probe in healthy}
+    if all(hosts.values()):
+        return {}
+    return {probe: host for probe, host in hosts.items() if host}
+
+
+def avoided_backends(db: Engine, balancer: Balancer, vip: Vip) -> dict[Probe, str]:
+    """The backends that get no new connections only because their host is dead, each with the name of that host."""
+    if check_of(db, balancer, vip) is None:
+        return {}
+    return _on_dead_hosts(db, balancer, _healthy(db, balancer, _mapped(db, balancer, vip)))
 
 
 def usable_results(results: set[str | None]) -> set[str | None]:

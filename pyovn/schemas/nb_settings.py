@@ -123,6 +123,11 @@ class GlobalOptions(Settings, of="NB_Global.options"):
     enable_chassis_nb_cfg_update = Flag("enable_chassis_nb_cfg_update", True, readers=(COMPILER, AGENT))
     """Chassis report the `nb_cfg` that they have applied in Chassis_Private. `ovn-nbctl --wait=hv` needs this."""
 
+    avoid_dead_hosts = Flag("avoid_dead_hosts", only_here=True)
+    """A backend with a health check gets no new connections while two other hosts have lastingly lost their BFD
+    sessions with its host. These hosts must run pyovn's ovn-controller. A VIP never loses its last backend in this way.
+    """
+
     svc_monitor_mac = Text("svc_monitor_mac", "a MAC address")
     """Source MAC address of health checks; generated if not set."""
 

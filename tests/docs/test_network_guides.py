@@ -1,16 +1,17 @@
-"""The guides to ACLs and to DHCP and DNS, on simulated hosts. Packets confirm what the pages say."""
+"""The guides to ACLs, DHCP, DNS and health checks, on simulated hosts. Packets confirm what the pages say."""
 
 import re
 
 from pyovn.lab import Network, load
 from pyovn.lab.prompt import Prompt
 from pyovn.lab.topology_file import SMALL, read
-from tests.docs.pages import ROOT, blocks, prose
+from tests.docs.pages import ROOT, blocks, prose, sections
 from tests.docs.reader import Reader, on_own_machine
 from tests.docs.steps import play, steps
 
 ACLS = "docs/guides/acls.md"
 DHCP = "docs/guides/dhcp-dns.md"
+HEALTH_CHECKS = "docs/guides/health-checks.md"
 
 
 def type_in(prompt, block):
@@ -60,3 +61,11 @@ def test_dhcp_guide_gives_a_vm_of_the_tutorial_its_address_and_names(tmp_path):
 
     play(Reader(net, tmp_path), DHCP)
     assert "10.0.0.2/24" in net.must("host1", "ip -n vm2 address")
+
+
+def test_guide_to_health_checks_keeps_connections_away_from_a_dead_host(tmp_path):
+    (topology,) = (code for _, language, code in sections(HEALTH_CHECKS) if language == "toml")
+    net = load(topology)
+    play(Reader(net, tmp_path), HEALTH_CHECKS)
+    assert all(net.sh("client", "curl 10.9.0.1").status == 0 for _ in range(8))
+    assert "because its host node3 is dead" in net.must("node1", "cat /var/log/ovn/ovn-northd.log")

@@ -180,11 +180,11 @@ def _is_served(db: Engine, found: Balancer, vip: Vip, switch: str) -> bool:
     return any(other.protocol == found.protocol and vip.seen in (each.seen for each in other.vips) for other in others)
 
 
-_CHECKED = some(LoadBalancer, lambda row: bool(row.health_check) and row.protocol != "sctp" and not is_template(row))
+CHECKED = some(LoadBalancer, lambda row: bool(row.health_check) and row.protocol != "sctp" and not is_template(row))
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Fault]]], ...] = (
-    (_CHECKED, unmatched_checks),
-    (_CHECKED, mappings),
+    (CHECKED, unmatched_checks),
+    (CHECKED, mappings),
     (LoadBalancer, lacking_switches),
 )
 """The checks of this module, each with the table or collection whose items it checks."""

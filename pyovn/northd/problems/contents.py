@@ -11,6 +11,7 @@ from pyovn.core.value import replace
 from pyovn.northd.problems import (
     addresses,
     balancers,
+    dead_backends,
     dhcp,
     dynamic_routing,
     floating_ips,
@@ -78,11 +79,13 @@ _OF_ROWS = [_with_rows(*part) for part in _UNLOGGED]
 _WARNINGS = [_with_rows(*part, is_warning=True) for part in (*idle.PARTS, *upstream.PARTS)]
 _OF_HOSTS = [_with_rows(*part) for part in hosts.PARTS]
 _OF_NEUTRON = [_with_rows(*part) for part in neutron.PARTS]
+_OF_BACKENDS = [_with_rows(*part) for part in dead_backends.PARTS]
+"""In both collections: ovn-northd logs them, and `ovn-nbctl problems` gives the hosts' rows only to `SHOWN`."""
 
-PROBLEMS = each(*_LOGGED)
+PROBLEMS = each(*_LOGGED, *_OF_BACKENDS)
 """The mistakes that ovn-northd logs. Exhausted keys and addresses are reported separately, by their allocators."""
 
-SHOWN = each(*_OF_HOSTS, *_OF_NEUTRON, *_OF_ROWS, *_WARNINGS)
+SHOWN = each(*_OF_HOSTS, *_OF_NEUTRON, *_OF_ROWS, *_WARNINGS, *_OF_BACKENDS)
 """The problems that ovn-northd does not log. Only tools such as `ovn-nbctl problems` compute them.
 
 They concern hosts, shadowed ACLs, ports named in policies, and rows that have no effect yet.

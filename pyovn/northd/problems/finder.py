@@ -12,8 +12,16 @@ from pyovn.ovsdb.store import Store
 from pyovn.query import Engine
 from pyovn.schemas import sb
 
-SB_TABLES = (sb.Chassis, sb.ChassisPrivate, sb.DatapathBinding, sb.Encap, sb.PortBinding, sb.SBGlobal)
-"""The southbound tables that describe the hosts, the tunnel keys and the release of ovn-northd."""
+SB_TABLES = (
+    sb.Chassis,
+    sb.ChassisPrivate,
+    sb.DatapathBinding,
+    sb.Encap,
+    sb.PortBinding,
+    sb.SBGlobal,
+    sb.ServiceMonitor,
+)
+"""The southbound tables that describe the hosts, their health checks, the tunnel keys and the release of ovn-northd."""
 
 
 def ordered(problems: Iterable[Fault]) -> list[Fault]:
@@ -34,6 +42,10 @@ def in_release(problems: Iterable[Fault], newer_release: str) -> list[Fault]:
     return found
 
 
+def _all_problems(db: Engine) -> Iterable[Fault]:
+    return dict.fromkeys((*db.items(PROBLEMS), *db.items(SHOWN)))
+
+
 def shown(changes: Iterable[Change]) -> list[Fault]:
     """The problems that ovn-northd does not log (`SHOWN`), for databases that contain the rows in `changes`."""
     db = Engine()
@@ -45,7 +57,7 @@ def problems_of(changes: Iterable[Change], newer_release: str) -> list[Fault]:
     """Like `Finder.find`, for databases that contain the rows in `changes`."""
     db = Engine()
     db.feed(changes)
-    return in_release((*db.items(PROBLEMS), *db.items(SHOWN)), newer_release)
+    return in_release(_all_problems(db), newer_release)
 
 
 class Finder:
@@ -64,4 +76,4 @@ class Finder:
     def find(self, newer_release: str = "") -> list[Fault]:
         """All current problems; rows that have no effect yet come last. See `in_release` for the argument."""
         self.read_changes()
-        return ordered(in_release((*self._db.items(PROBLEMS), *self._db.items(SHOWN)), newer_release))
+        return ordered(in_release(_all_problems(self._db), newer_release))

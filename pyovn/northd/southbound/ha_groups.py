@@ -28,7 +28,7 @@ def group_of_external_port(db: Engine, ref: str) -> Iterator[Wanted]:
     port = topology.switch_port(db, ref)
     group = db.get(nb.HAChassisGroup, port.ha_chassis_group or "") if port and port.type == "external" else None
     if group is not None:
-        yield from _group(db, group.name, _members(db, group))
+        yield from _group(db, group.name, group_members(db, group))
 
 
 def group_of_gateway_port(db: Engine, ref: str) -> Iterator[Wanted]:
@@ -50,12 +50,12 @@ def gateway_members(db: Engine, ref: str) -> list[Member]:
         return []
     group = db.get(nb.HAChassisGroup, row.ha_chassis_group or "")
     if group is not None:
-        return _members(db, group)
+        return group_members(db, group)
     members = (db.get(nb.GatewayChassis, member) for member in row.gateway_chassis)
     return [member for member in members if member]
 
 
-def _members(db: Engine, group: nb.HAChassisGroup) -> list[Member]:
+def group_members(db: Engine, group: nb.HAChassisGroup) -> list[Member]:
     members = (db.get(nb.HAChassis, member) for member in group.ha_chassis)
     return [member for member in members if member]
 

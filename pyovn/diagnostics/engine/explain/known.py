@@ -10,6 +10,7 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.ovsdb.row import Table, tables_of
 from pyovn.schemas import nb, sb
+from pyovn.schemas.nb_settings import GlobalOptions
 
 if TYPE_CHECKING:
     from pyovn.catalogue.fault import Fault
@@ -38,6 +39,18 @@ def known_fault(question: Question, row: Table, *columns: str) -> Fault | None:
     """
     faults = known_faults(question, [(type(row), row.uuid)], with_warnings=True)
     return next((fault for fault in faults if fault.row and fault.row.column in columns), None)
+
+
+def dead_backends(question: Question, balancer: nb.LoadBalancer) -> list[Fault]:
+    """The backends for the question's L4 port that are out of use, because their host is dead."""
+    if not any(GlobalOptions.avoid_dead_hosts(root.options) for root in question.northbound.where(nb.NBGlobal)):
+        return []
+    from pyovn.diagnostics.engine.explain.on_demand import OnDemand
+    from pyovn.northd.problems.dead_backends import on_dead_hosts
+
+    fetches = dict.fromkeys(tables_of(nb).values(), question.network.northbound.fetch)
+    fetches |= dict.fromkeys((*_OF_HOSTS, sb.ChassisPrivate, sb.ServiceMonitor), question.network.southbound.fetch)
+    return OnDemand(fetches).run(on_dead_hosts, [(balancer.uuid, question.traffic.port)])
 
 
 def _engine(question: Question) -> OnDemand:

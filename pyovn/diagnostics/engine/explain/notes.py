@@ -11,10 +11,12 @@ from pyovn.catalogue.reports import unbound_ports
 from pyovn.catalogue.tunnels import small_mtu, tunnel_overhead
 from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
+from pyovn.diagnostics.engine.explain.causes.balancing import used_balancer
 from pyovn.diagnostics.engine.explain.causes.hosts import own_tunnel, tunnels
 from pyovn.diagnostics.engine.explain.causes.outside import applied_rule
 from pyovn.diagnostics.engine.explain.causes.owners import cloud_on_path
 from pyovn.diagnostics.engine.explain.dhcp import without_lease
+from pyovn.diagnostics.engine.explain.known import dead_backends
 from pyovn.diagnostics.engine.explain.near_misses import near_miss
 from pyovn.diagnostics.engine.explain.outdated import outdated_on_path
 from pyovn.diagnostics.engine.explain.path import host_name
@@ -66,6 +68,8 @@ def notes(question: Question) -> Iterator[str]:
         yield from _narrow_tunnels(question)
         yield from (each.sentence for each in outdated_on_path(question))
         yield from _reports(question)
+        if question.there and (balancer := used_balancer(question, question.there)):
+            yield from (fault.sentence for fault in dead_backends(question, balancer))
 
 
 def _outer_addresses(question: Question) -> Iterator[str]:

@@ -26,9 +26,10 @@ HOSTS = (
     "Learned_Route",
     "Port_Binding",
     "SB_Global",
+    "Service_Monitor",
 )
-"""The southbound tables that describe the chassis, the addresses that they have learned, and the release of their
-logical flows.
+"""The southbound tables that describe the chassis, the addresses that they have learned, their health checks, and the
+release of their logical flows.
 """
 
 
