@@ -22,6 +22,13 @@ def test_idle_mac_entries_expire() -> None:
     assert (find(table, 0, 7), find(table, 0, 8)) == (None, 1)
 
 
+def test_entry_expires_at_exactly_the_announced_time() -> None:
+    for step in range(200):
+        table = MacTable(idle_s=300.0)
+        learn(table, 0, 7, 1, now=730.013 + 17.377 * step)
+        assert expire(table, next_expiry(table)) == [(0, 7)]
+
+
 def test_least_recently_learned_mac_entry_is_evicted_from_a_full_table() -> None:
     table = MacTable(limit=2)
     for now, address in enumerate((7, 8, 7, 9)):

@@ -153,7 +153,7 @@ def expire(table: MacTable, now: float) -> list[Key]:
     for key, learned in table.learned.items():
         if learned.is_static:
             continue
-        if now - learned.seen_at < table.idle_s:
+        if now < learned.seen_at + table.idle_s:
             break
         idle.append(key)
     for key in idle:
