@@ -109,6 +109,8 @@ class Device:
 
     def send(self, frame: bytes) -> None:
         """Send a raw frame on the device."""
+        if self._is_dead:
+            return
         self.see(frame, outwards=True)
         if self.queue is not None:
             self.queue.carry(len(frame), lambda: self._leave(frame), outwards=True)
@@ -133,7 +135,14 @@ class Device:
         """
         return Capture([self.taps], wanted, most)
 
+    @property
+    def _is_dead(self) -> bool:
+        """Whether this is a card of a bridge, and is down. The stack of any other device obeys that state itself."""
+        return self.master is not None and not self.up
+
     def _arrive(self, frame: bytes) -> None:
+        if self._is_dead:
+            return
         self.see(frame, outwards=False)
         if (
             self.vlans
