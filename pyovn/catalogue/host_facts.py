@@ -16,6 +16,7 @@ from pyovn.catalogue.entries import with_member
 from pyovn.catalogue.fix import Blank, Fix, command, joined, nbctl, setting_fix
 from pyovn.catalogue.ports import interface_fix, request_fix
 from pyovn.catalogue.releases import NORTHD_UPGRADE_FIX
+from pyovn.core.management import GATEWAY_STATUS
 from pyovn.schemas.nb_settings import SwitchConfig
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 
@@ -35,6 +36,7 @@ _VALID_ENTRY: dict[str, str] = {
     HostIds.ovn_evpn_vxlan_ports: Blank("PORT"),
     HostIds.ovn_evpn_local_ip: Blank("ADDRESS"),
     HostIds.ovn_bridge_mappings: Blank("NETWORK") + ":" + Blank("BRIDGE"),
+    HostIds.ovn_uplink_probe: Blank("NETWORK") + ":" + Blank("ADDRESS"),
 }
 """The settings that are lists, each with the replacement for a wrong entry."""
 
@@ -143,6 +145,29 @@ class BfdWithoutTunnels(_Fact, frozen=True):
     """An HA chassis group needs BFD, but the host has flow-based tunnels."""
 
 
+class DrainedGateway(_Fact, frozen=True):
+    pass
+
+
+class BlockedDrain(_Fact, frozen=True):
+    """A drained gateway keeps its ports."""
+
+
+class LostCarrier(_Fact, frozen=True):
+    """A physical network of a gateway has no carrier."""
+
+    card: Name | None
+    """One of the cards of its bridge; None if the bridge is missing."""
+
+
+class SilentNextHop(_Fact, frozen=True):
+    """A next hop in `ovn-uplink-probe` does not answer."""
+
+
+class RecoveringUplink(_Fact, frozen=True):
+    """A gateway yields until its uplinks are stable."""
+
+
 class SharedChassisName(_Fact, frozen=True):
     pass
 
@@ -172,9 +197,19 @@ HostFact = (
     | WrongInterfaceVersion
     | DisputedPort
     | BfdWithoutTunnels
+    | DrainedGateway
+    | BlockedDrain
+    | LostCarrier
+    | SilentNextHop
+    | RecoveringUplink
     | SharedChassisName
     | SharedRoutingTable
 )
+
+
+def is_expected(fact: HostFact | None) -> bool:
+    """Whether a state is intended, or ends by itself."""
+    return isinstance(fact, DrainedGateway | RecoveringUplink)
 
 
 def fix_for(fact: HostFact) -> Fix:
@@ -221,6 +256,18 @@ def fix_for(fact: HostFact) -> Fix:
             return request_fix(port, Blank("CHASSIS"))
         case BfdWithoutTunnels():
             return _setting(HostIds.ovn_enable_flow_based_tunnels, "false")
+        case DrainedGateway():
+            return command("pyovn", "undrain", advice="when the maintenance is over")
+        case BlockedDrain():
+            return command("pyovn", "drain", advice="it lists the ports that cannot move")
+        case LostCarrier(card):
+            if card is None:
+                return command("ovs-vsctl", "list-br", advice="the network's bridge is missing")
+            return command("ip", "link", "show", "dev", card, advice="and check its cable and the physical switch")
+        case RecoveringUplink():
+            return command("ovn-appctl", "-t", "ovn-controller", GATEWAY_STATUS, advice="the gateway returns by itself")
+        case SilentNextHop():
+            return command("pyovn", "doctor", "--probe", advice="it tests the next hops")
         case SharedChassisName():
             advice = "on that machine, which claims no ports; if it is gone, restart ovn-controller on the first one"
             return command("pyovn", "doctor", advice=advice)

@@ -15,6 +15,7 @@ class Kind(Enum):
     TUNNEL_KEY = "The tunnel key of a switch, router or port is too large for VXLAN."
     BRIDGE_MAPPING = "A host maps no bridge to a physical network that it needs."
     MISSING_BRIDGE = "A bridge mapping names a bridge that does not exist."
+    YIELDING_GATEWAY = "A gateway is drained or has lost an uplink. It has yielded its ports to a standby, or cannot."
     MISSING_LOCALNET = "The switch by which a gateway's traffic should leave has no localnet port."
     UNCLAIMED_PORT = "None of the hosts to which a gateway or VM is assigned has bound it."
     CHANGED_HOSTNAME = "Ports request a host by a name that has gained or lost its domain."

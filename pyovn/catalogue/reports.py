@@ -19,7 +19,7 @@ import msgspec
 
 from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import blanks_of, line_of
-from pyovn.catalogue.host_facts import HostFact, fix_for
+from pyovn.catalogue.host_facts import HostFact, fix_for, is_expected
 from pyovn.catalogue.kinds import Kind
 from pyovn.schemas.sb_settings import ChassisReports
 
@@ -30,7 +30,12 @@ KEYS = (
     ChassisReports.ovn_blanks,
     ChassisReports.ovn_facts,
 )
-_SUBJECTS = {"port": Kind.UNCLAIMED_PORT, "uplink": Kind.BRIDGE_MAPPING, "network": Kind.MISSING_BRIDGE}
+_SUBJECTS = {
+    "port": Kind.UNCLAIMED_PORT,
+    "uplink": Kind.BRIDGE_MAPPING,
+    "network": Kind.MISSING_BRIDGE,
+    "gateway": Kind.YIELDING_GATEWAY,
+}
 """The kind of fault for each prefix of a subject. All other faults have the subject `host`."""
 _BEFORE_26_3_8 = {"port": r"\blport ([^, ]+)", "network": r"not found for network '(.*)'$"}
 """Earlier releases publish no subjects. Their messages, which cannot change any more, have them at these places."""
@@ -92,8 +97,8 @@ def _fault(sentence: str, subject: str, fact_line: str) -> Fault:
     kind = _SUBJECTS.get(prefix)
     fact = _fact(fact_line, sentence)
     remedy = () if fact is None else (fix_for(fact),)
-    if kind is Kind.MISSING_BRIDGE:
-        return Fault(sentence, remedy=remedy, kind=kind, network=name)
+    if kind in (Kind.MISSING_BRIDGE, Kind.YIELDING_GATEWAY):
+        return Fault(sentence, remedy=remedy, kind=kind, network=name, is_warning=is_expected(fact))
     return Fault(sentence, remedy=remedy, kind=kind, port=name if kind else "")
 
 

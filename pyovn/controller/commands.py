@@ -7,13 +7,23 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
+from pyovn.catalogue import gateway_state
 from pyovn.controller import dumps
 from pyovn.controller.controller import Controller
 from pyovn.controller.evpn import dumps as evpn_dumps
+from pyovn.controller.gateway import report
 from pyovn.controller.host.settings import is_on
 from pyovn.controller.ofctrl.desired import every_flow
 from pyovn.controller.registration import chassis_status
-from pyovn.core.management import CHASSIS_STATUS, FLOW_COUNTS, FLOWS_INSTALLED, FLOWS_STATUS, CommandError, Commands
+from pyovn.core.management import (
+    CHASSIS_STATUS,
+    FLOW_COUNTS,
+    FLOWS_INSTALLED,
+    FLOWS_STATUS,
+    GATEWAY_STATUS,
+    CommandError,
+    Commands,
+)
 from pyovn.core.number import whole_number
 from pyovn.logical.actions.groups import group_text
 from pyovn.query import Engine
@@ -45,6 +55,7 @@ def register(
     offer("connection-status", lambda _: "connected\n" if is_connected() else "not connected\n")
     offer(CHASSIS_STATUS, lambda _: f"{chassis_status(machine, is_connected=is_connected())}\n")
     offer(FLOWS_STATUS, lambda _: f"{FLOWS_INSTALLED if machine.has_installed_flows else 'waiting'}\n")
+    offer(GATEWAY_STATUS, lambda _: _gateway_status(machine))
     offer(FLOW_COUNTS, lambda _: _flow_counts(machine))
     offer("ct-zone-list", lambda _: "".join(f"{name} {zone}\n" for name, zone in machine.zones.of.items()))
     offer(
@@ -89,6 +100,12 @@ def _flow_counts(machine: Controller) -> str:
         return ""
     counts = Counter(key.table for key in machine.switch.desired.rules)
     return "".join(f"{table} {count}\n" for table, count in sorted(counts.items()))
+
+
+def _gateway_status(machine: Controller) -> str:
+    has_database = machine.sb.store.connected
+    state = report.gateway_state(machine.db, has_database=has_database, has_flows=machine.has_installed_flows)
+    return gateway_state.encode(state)
 
 
 def _recompute(machine: Controller) -> str:

@@ -20,6 +20,8 @@ from pyovn.controller.evpn.switches import SWITCHES, config_of, local_address, p
 from pyovn.controller.evpn.tunnels import udp_port
 from pyovn.controller.evpn.vteps import UDP_PORTS, Vtep
 from pyovn.controller.facts import IPSEC_MONITOR, SWITCH, Contested, Expiring, IpsecMonitor, Namesake, SwitchAway
+from pyovn.controller.gateway.report import Trouble, findings
+from pyovn.controller.gateway.settings import MAX_NEXT_HOPS, parse_next_hop
 from pyovn.controller.host.chassis import chassis_ref, holder_of, own_encapsulations, private_ref, set_keys
 from pyovn.controller.host.encaps import common_type, is_neighbor
 from pyovn.controller.host.interfaces import interface_of, ofport, wanted_version
@@ -287,6 +289,31 @@ def _of_group(db: Engine, ref: str) -> Iterator[Logged]:
         yield _logged("bfd", logging.WARNING, sentence, facts.BfdWithoutTunnels())
 
 
+def _of_next_hops(db: Engine, _: str) -> Iterator[Logged]:
+    """The entries of `ovn-uplink-probe` that are not probed."""
+    key = HostIds.ovn_uplink_probe
+    for position, entry in enumerate(_entries(db, key)[: MAX_NEXT_HOPS + 1]):
+        next_hop = parse_next_hop(entry)
+        if position == MAX_NEXT_HOPS:
+            sentence = f"{key} has more than {MAX_NEXT_HOPS} entries, so those from '{entry}' on are ignored"
+        elif next_hop is None:
+            sentence = f"'{entry}' in {key} is not a physical network, a colon and a unicast IP address"
+        elif next_hop.network not in dict(bridge_mappings(db)):
+            sentence = f"'{entry}' in {key} names a physical network that is not in {HostIds.ovn_bridge_mappings}"
+        else:
+            continue
+        yield _logged("binding", logging.WARNING, sentence, _wrong_entry(db, key, entry))
+
+
+def _of_gateway(db: Engine, _: str) -> Iterator[Logged]:
+    """A gateway that has yielded its ports, or cannot."""
+    for finding in findings(db):
+        level = logging.INFO if facts.is_expected(finding.fact) else logging.WARNING
+        yield _logged(
+            "binding", level, finding.sentence, finding.fact, kind=Kind.YIELDING_GATEWAY, network=finding.network
+        )
+
+
 def _of_claim(db: Engine, ref: str) -> Iterator[Logged]:
     """Ports with an interface on two hosts."""
     contested = db.get(Contested, ref)
@@ -328,6 +355,8 @@ PROBLEMS = each(
     (vswitch.OpenvSwitch, _of_encryption),
     (Expiring, _of_certificates),
     (vswitch.OpenvSwitch, _of_mappings),
+    (vswitch.OpenvSwitch, _of_next_hops),
+    (Trouble, _of_gateway),
     (vswitch.OpenvSwitch, _of_evpn),
     (SWITCHES, _of_vni),
     (UDP_PORTS, _of_vtep),

@@ -7,6 +7,9 @@ from collections.abc import Iterator
 from pyovn.controller.evpn.flows import broadcast_rules, ip_rules, mac_rules, vtep_rules
 from pyovn.controller.evpn.vteps import IPS, MACS, REACHABLE, VTEPS
 from pyovn.controller.facts import Process
+from pyovn.controller.gateway.duties import PARTNERS
+from pyovn.controller.gateway.exchange import status_rules
+from pyovn.controller.gateway.probes import answer_rules
 from pyovn.controller.host.interfaces import TUNNEL_PORTS
 from pyovn.controller.lflow.logical_flows import GROUPED, ITEMS, OF_MEMBERS, OWN, item_rules, own_rules
 from pyovn.controller.physical.activation import SHARED, activation_rules
@@ -42,6 +45,8 @@ _SINGLE = bag(
     (some(sb.PortBinding, lambda row: bool(row.port_security)), port_security_rules),
     (some(sb.PortBinding, is_localnet), chassis_mac_rules),
     (sb.Chassis, other_chassis_rules),
+    (PARTNERS, status_rules),
+    (Process, answer_rules),
     (sb.MulticastGroup, multicast_rules),
     (sb.LoadBalancer, hairpin_rules),
     (sb.MACBinding, mac_binding_rules),

@@ -24,7 +24,13 @@ from pyovn.lab.switches import rows_of, rows_with
 from pyovn.lab.vm import Vm
 from pyovn.schemas import nb
 
-VM_ACTIONS = {"stop": "VM", "start": "VM", "remove": "VM", "migrate": "VM HOST [prepare]", "drain": "HOST [HOST]"}
+VM_ACTIONS = {
+    "stop": "VM",
+    "start": "VM",
+    "remove": "VM",
+    "migrate": "VM HOST [prepare]",
+    "drain": "HOST [HOST] [--gateway]",
+}
 """The commands of `run_vm_action`, with their arguments."""
 REQUESTED_CHASSIS = "requested-chassis"
 ACTIVATION_STRATEGY = "activation-strategy"
@@ -269,10 +275,11 @@ class Compute(Cloud):
         self.nbctl(*words)
 
     @locked
-    def drain(self, host: str, to: str = "") -> list[Vm]:
+    def drain(self, host: str, to: str = "", *, gateway: bool = False) -> list[Vm]:
         """Migrate all VMs of a host to `to`, or spread them over the other hosts. Returns the VMs that have moved.
 
         If the host is off, its VMs boot on their new hosts instead. VMs without a port, or on a `localport`, stay.
+        With `gateway`, `pyovn drain` first moves the host's gateway ports. If one of them stays, so do the VMs.
         """
         self.check_host(host)
         if to:
@@ -288,6 +295,8 @@ class Compute(Cloud):
         for vm in vms:
             targets[vm] = self._target_for(vm, [to] if to else sorted(self.hosts_for_vms(), key=loads.__getitem__))
             loads[targets[vm]] += 1
+        if gateway:
+            self.must(host, "pyovn drain")
         for vm, target in targets.items():
             if host in self.stopped:
                 self._evacuate(vm, target)
@@ -337,15 +346,20 @@ class Compute(Cloud):
             case "migrate", [name, host, "prepare"]:
                 self.prepare_migration(name, host)
                 return f"{name} has a second interface on {host}; `migrate {name} {host}` moves it there\n"
+            case "drain", [host, "--gateway"] | [host, _, "--gateway"]:
+                return self._drain_with_report(host, *words[1:-1], gateway=True)
             case "drain", [host] | [host, _]:
                 return self._drain_with_report(host, *words[1:])
         raise Mistake(f"usage: {action} {VM_ACTIONS[action]}")
 
-    def _drain_with_report(self, host: str, to: str = "") -> str:
-        lines = [_placement(vm) for vm in self.drain(host, to)] or [f"{host} has no VM that can move\n"]
+    def _drain_with_report(self, host: str, to: str = "", *, gateway: bool = False) -> str:
+        moved = self.drain(host, to, gateway=gateway)
+        lines = [_placement(vm) for vm in moved] or [f"{host} has no VM that can move\n"]
         if staying := [vm.name for vm in self._residents_of(host)]:
             lines.append(f"{host} keeps the VMs without an ordinary port: {some_of(staying)}\n")
-        if routers := [self.shown_name(name) for name, gateway in self.routers.items() if gateway == host]:
+        if gateway:
+            lines.append(f"{host} has no gateway port now; `{host} pyovn undrain` brings them back\n")
+        elif routers := [self.shown_name(name) for name, preferred in self.routers.items() if preferred == host]:
             lines.append(f"{host} is still the preferred gateway of {some_of(routers)}\n")
         return "".join(lines)
 

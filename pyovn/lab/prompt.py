@@ -531,7 +531,7 @@ COMMANDS = {
         "VM HOST [prepare]", "move a VM while it runs; `prepare` does only the first phase", on_vms("migrate")
     ),
     "drain": PromptCommand(
-        "HOST [HOST]", "migrate all VMs of a host to the others, or to the second host", on_vms("drain")
+        "HOST [HOST] [--gateway]", "migrate all VMs of a host to the others, or to the second host", on_vms("drain")
     ),
     "wait": PromptCommand("SECONDS", "let time pass; in a simulated network that takes no time", wait),
     "copy": PromptCommand("HOST:FILE [FILE]", "copy a file out of the lab, such as a capture for Wireshark", copy),

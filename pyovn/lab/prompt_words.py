@@ -74,6 +74,8 @@ def completions(cloud: Cloud, commands: Iterable[str], line: str) -> list[str]:
             words = [*(tool for tool in TOOLS if not tool.endswith("6")), "ip", *(MAINS if cloud.is_host(name) else ())]
         case ["stop" | "start", *host]:
             words = list(DAEMONS) if host else [name for name in names if cloud.is_host(name) or name in cloud.vms]
+        case ["drain", _, *_] if begun.startswith("-"):
+            words = ["--gateway"]
         case ["migrate", _] | ["drain", *_]:
             words = [name for name in names if cloud.is_host(name)]
         case ["vm", _, *_]:

@@ -116,6 +116,10 @@ _CONTROLLER = {
         "Print each OpenFlow table with the number of flows that it needs, or nothing while flows are being installed."
     ),
     "flows-status": "Print `installed` if the switch has confirmed all flows, or else `waiting`.",
+    "gateway-status": (
+        "Print as JSON whether this gateway is drained or has yielded its ports, the reasons, and the ports that it "
+        "serves."
+    ),
     "chassis-status": "Print `ready` if the host is a usable chassis, or else the reason why it is not.",
     "recompute": "Send all flows and groups to the switch again.",
     "inc-engine/recompute": "Same as `recompute`.",

@@ -57,6 +57,11 @@ COMMANDS = {
         "pyovn.programs.subcommands.observe:main",
         "print this host's drops, with the row that caused each, and its new connections",
     ),
+    "drain": (
+        "pyovn.programs.subcommands.drain:drain",
+        "move this gateway's routers to its standbys, for maintenance",
+    ),
+    "undrain": ("pyovn.programs.subcommands.drain:undrain", "take this gateway back into service"),
     "undo": (
         "pyovn.programs.subcommands.undo:main",
         "list the latest transactions of the northbound database, and revert some of them",

@@ -73,6 +73,19 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     ovn_bridge_mappings = Text("ovn-bridge-mappings", "`NETWORK:BRIDGE`, separated by commas", readers=(AGENT,))
     """The bridge on this host that leads to each physical network."""
 
+    ovn_uplink_failover = Flag("ovn-uplink-failover", readers=(AGENT,), only_here=True)
+    """Yield this host's gateway ports to a standby while a physical network that they need has no carrier."""
+
+    ovn_uplink_probe = Text(
+        "ovn-uplink-probe", "`NETWORK:ADDRESS`, separated by commas", readers=(AGENT,), only_here=True
+    )
+    """Up to 16 next hops on physical networks. This gateway yields its ports while one of them answers only a
+    standby.
+    """
+
+    ovn_gateway_drain = Flag("ovn-gateway-drain", readers=(AGENT,), only_here=True)
+    """Yield this host's gateway ports to the standbys, for maintenance. `pyovn drain` sets it."""
+
     ovn_chassis_mac_mappings = Text("ovn-chassis-mac-mappings", "`NETWORK:MAC`, separated by commas", readers=(AGENT,))
     """For each physical network, the source MAC address of packets that distributed routers send from this chassis."""
 

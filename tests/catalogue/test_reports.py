@@ -40,6 +40,11 @@ STORED_FACTS = [
     '{"fact":"WrongInterfaceVersion","interface":"tap0","wanted":"2"}',
     '{"fact":"DisputedPort","port":"vm1"}',
     '{"fact":"BfdWithoutTunnels"}',
+    '{"fact":"DrainedGateway"}',
+    '{"fact":"BlockedDrain"}',
+    '{"fact":"LostCarrier","card":"eth1"}',
+    '{"fact":"SilentNextHop"}',
+    '{"fact":"RecoveringUplink"}',
     '{"fact":"SharedChassisName"}',
     '{"fact":"SharedRoutingTable"}',
 ]

@@ -1,4 +1,4 @@
-"""The guides to ACLs, DHCP, DNS and health checks, on simulated hosts. Packets confirm what the pages say."""
+"""The guides to ACLs, DHCP, DNS, gateways and health checks, in the lab. Packets confirm what the pages say."""
 
 import re
 
@@ -11,6 +11,7 @@ from tests.docs.steps import play, steps
 
 ACLS = "docs/guides/acls.md"
 DHCP = "docs/guides/dhcp-dns.md"
+GATEWAYS = "docs/guides/gateways.md"
 HEALTH_CHECKS = "docs/guides/health-checks.md"
 
 
@@ -61,6 +62,14 @@ def test_dhcp_guide_gives_a_vm_of_the_tutorial_its_address_and_names(tmp_path):
 
     play(Reader(net, tmp_path), DHCP)
     assert "10.0.0.2/24" in net.must("host1", "ip -n vm2 address")
+
+
+def test_guide_to_gateways_ends_with_a_working_router_and_no_problem(tmp_path):
+    (topology,) = (code for _, language, code in sections(GATEWAYS) if language == "toml")
+    net = load(topology)
+    play(Reader(net, tmp_path), GATEWAYS)
+    assert net.vms["vm1"].ping("172.16.0.1")
+    assert "Chassis" not in net.must("compute", "pyovn problems")
 
 
 def test_guide_to_health_checks_keeps_connections_away_from_a_dead_host(tmp_path):

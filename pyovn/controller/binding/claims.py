@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from pyovn.controller.binding.ha import has_yielded, is_yielding
 from pyovn.controller.binding.ports import Binding
 from pyovn.controller.facts import Contested, Fact
 from pyovn.controller.ofctrl.installed import OpenFlowSession
@@ -50,6 +51,13 @@ class Claims:
             allowed.append(binding)
         return allowed
 
+    def _is_yielded(self, port: str) -> bool:
+        """Whether a port is a gateway port that this host or its holder has given up. Nobody contests such a port."""
+        row = self._db.get(sb.PortBinding, port)
+        if row is None or row.type not in GATEWAY_TYPES:
+            return False
+        return is_yielding(self._db) or has_yielded(self._db, row.chassis or "")
+
     def _awaits_switch(self, port: str, since: float, now: float) -> bool:
         """Whether taking a gateway port must wait for a sign of life from ovs-vswitchd.
 
@@ -64,8 +72,10 @@ class Claims:
         return True
 
     def _forget(self, now: float) -> None:
-        """Discard claims older than `MEMORY_S`, and stop reporting their ports as contested."""
-        for port in [port for port, at in self._at.items() if at + MEMORY_S <= now]:
+        """Discard the claims that are older than `MEMORY_S` or were yielded, and stop reporting their ports as
+        contested.
+        """
+        for port in [port for port, at in self._at.items() if at + MEMORY_S <= now or self._is_yielded(port)]:
             del self._at[port]
             known = self._db.get(Contested, port)
             self._db.feed([Fact(Contested, port, known, None)] if known else [])

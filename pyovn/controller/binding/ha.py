@@ -6,7 +6,18 @@ from collections.abc import Iterator
 from enum import Enum, auto
 from typing import NamedTuple
 
-from pyovn.controller.facts import CONDITIONAL, SWITCH, Conditional, Fact, LastingOutage, Ready, SwitchAway, is_copied
+from pyovn.controller.facts import (
+    CONDITIONAL,
+    GATEWAY,
+    SWITCH,
+    Conditional,
+    Fact,
+    LastingOutage,
+    Ready,
+    SwitchAway,
+    Yielding,
+    is_copied,
+)
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.interfaces import TUNNELS_TO, ofport, parse_tunnel_id
 from pyovn.controller.network import network_option
@@ -14,6 +25,7 @@ from pyovn.controller.ref_chassis import DISAGREEING, lists_host, ref_chassis
 from pyovn.core.machine import NEVER
 from pyovn.logical.hosts import GATEWAY_TYPES, Member, by_preference
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
+from pyovn.packet.bfd_session import CONCATENATED, DIAGNOSTICS
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports, GlobalOptions
@@ -32,13 +44,20 @@ TIMINGS = {
 """Maps each key of Interface.bfd to the global option that sets it."""
 
 
+def is_yielding(db: Engine) -> bool:
+    """Whether this gateway leaves its ports to the others, and signals that by BFD."""
+    return db.get(Yielding, GATEWAY) is not None
+
+
 @query
 def bfd_settings(db: Engine) -> dict[str, str]:
     """The settings of an interface with a BFD session.
 
     Its packets have no tunnel key, to distinguish them from VMs' packets.
     """
-    chosen = {key: network_option(db, option) for key, option in TIMINGS.items()}
+    chosen: dict[str, str | None] = {key: network_option(db, option) for key, option in TIMINGS.items()}
+    if is_yielding(db):
+        chosen[BFDConfig.cpath_down] = "true"
     return {
         BFDConfig.check_tnl_key: "true",
         BFDConfig.enable: "true",
@@ -190,24 +209,43 @@ def peer_state(db: Engine, chassis: str) -> PeerState:
 
     Down while ovs-vswitchd is disconnected, because its report is outdated.
     """
-    row = db.get(sb.Chassis, chassis)
-    if row is None or db.get(SwitchAway, SWITCH) is not None:
+    if db.get(SwitchAway, SWITCH) is not None:
         return PeerState.DOWN
     state = PeerState.DOWN
+    for interface in _interfaces_to(db, chassis):
+        if interface.bfd_status.get("state") == "up":
+            return PeerState.UP
+        if interface.bfd and not interface.bfd_status:
+            state = PeerState.UNREPORTED
+    return state
+
+
+def _interfaces_to(db: Engine, chassis: str) -> Iterator[vswitch.Interface]:
+    """The interfaces of the tunnels to a chassis."""
+    row = db.get(sb.Chassis, chassis)
+    if row is None:
+        return
     for tunnel in TUNNELS_TO(db, row.name):
         for ref in db.find(vswitch.Interface, "ofport", tunnel.ofport):
             interface = db.get(vswitch.Interface, ref)
-            if interface is None or interface.type != tunnel.type:
-                continue
-            if interface.bfd_status.get("state") == "up":
-                return PeerState.UP
-            if interface.bfd and not interface.bfd_status:
-                state = PeerState.UNREPORTED
-    return state
+            if interface is not None and interface.type == tunnel.type:
+                yield interface
 
 
 def is_alive(db: Engine, chassis: str) -> bool:
     return peer_state(db, chassis) is PeerState.UP
+
+
+@query
+def has_yielded(db: Engine, chassis: str) -> bool:
+    """Whether another gateway signals that it leaves its ports to the others. Every switch then skips it."""
+    signal = DIAGNOSTICS[CONCATENATED]
+    return any(row.bfd_status.get("remote_diagnostic") == signal for row in _interfaces_to(db, chassis))
+
+
+def is_available(db: Engine, chassis: str) -> bool:
+    """Whether another gateway is alive, and has not yielded."""
+    return is_alive(db, chassis) and not has_yielded(db, chassis)
 
 
 def _bfd_down(db: Engine, chassis: str) -> Iterator[str]:
@@ -276,8 +314,8 @@ def members_of(db: Engine, group: str) -> tuple[Member, ...]:
 
 @query
 def leads(db: Engine, group: str) -> bool:
-    """Whether this host is the active chassis of the HA chassis group: no member of higher priority has a BFD session
-    that is up.
+    """Whether this host is the active chassis of the HA chassis group: it does not yield, and no member of higher
+    priority is available.
 
     If the group has several members and all of its BFD sessions are down, this host is probably isolated, and is not
     active. Until a new member has the group's `ref_chassis`, or while the sessions' state is not reported, it only
@@ -291,7 +329,7 @@ def leads(db: Engine, group: str) -> bool:
         return False
     if len(members) == 1:
         return True
-    if any(is_alive(db, member.chassis) for member in members[: ranks[0]]):
+    if is_yielding(db) or any(is_available(db, member.chassis) for member in members[: ranks[0]]):
         return False
     listed = ref_chassis(db, group)
     if listed is not None:

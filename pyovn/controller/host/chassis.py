@@ -13,6 +13,7 @@ from pyovn.controller.host.settings import (
     encapsulations,
     integration_bridge,
     is_on,
+    may_yield,
     open_vswitch,
     setting,
     transport_zones,
@@ -67,6 +68,8 @@ def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
     bridge_ref = integration_bridge(db)
     bridge = db.get(vswitch.Bridge, bridge_ref) if bridge_ref else None
     settings = {key: setting(db, key) or default for key, default in _ECHOED.items()}
+    if may_yield(db):
+        settings[ChassisConfig.may_yield] = "true"
     return tuple(
         {
             **FEATURES,
@@ -192,7 +195,7 @@ def _changed_chassis(db: Engine, row: sb.Chassis) -> Iterator[Operation]:
     }
     if row.other_config != wanted:
         # Remove keys that another release wrote, so that ovn-northd does not rely on features that this release lacks.
-        for key in sorted(row.other_config.keys() - wanted.keys()):
+        for key in sorted(row.other_config.keys() - wanted.keys() - {ChassisConfig.may_yield}):
             log.warning('Removing unsupported key "%s" from chassis record.', key)
         columns["other_config"] = wanted
     if columns:

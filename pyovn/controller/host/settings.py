@@ -158,6 +158,13 @@ def bridge_mappings(db: Engine) -> tuple[tuple[str, str], ...]:
 
 
 @query
+def may_yield(db: Engine) -> bool:
+    """Whether a setting lets this gateway yield its ports (`gateway/`)."""
+    has_next_hops = bool(listed(setting(db, HostIds.ovn_uplink_probe)))
+    return has_next_hops or is_on(db, HostIds.ovn_uplink_failover) or is_on(db, HostIds.ovn_gateway_drain)
+
+
+@query
 def transport_zones(db: Engine) -> tuple[str, ...]:
     """The transport zones of this host, sorted."""
     return tuple(sorted(listed(setting(db, HostIds.ovn_transport_zones))))

@@ -122,6 +122,10 @@ class Dispatcher:
         self._out: list[Message] = []
         self._backlog = Backlog(db)
 
+    def listen(self, opcode: Opcode, hear: Callable[[Request, float], bool]) -> None:
+        """Pass the packets with an opcode to a function, which returns whether a packet is valid."""
+        self._hearers[opcode] = hear
+
     def take_all(self, packets: Iterable[PacketIn], now: float, *, has_rows: bool) -> None:
         """Queue packets, and serve one batch. Packets that need southbound rows wait until the rows have arrived."""
         if has_rows:
@@ -129,7 +133,7 @@ class Dispatcher:
         for packet in packets:
             opcode = opcode_of(packet)
             self._backlog.add(
-                packet, now, is_urgent=opcode is Opcode.BFD_MSG, is_early=not (has_rows or opcode in WITHOUT_ROWS)
+                packet, now, is_urgent=opcode in URGENT, is_early=not (has_rows or opcode in WITHOUT_ROWS)
             )
         for packet in self._backlog.take(PACKETS_A_TURN):
             self.take(packet, now)
@@ -317,6 +321,9 @@ PAUSED: dict[Opcode, Callable[[bytes, bytes], bytes | None]] = {
     Opcode.PUT_ND_RA_OPTS: advertise,
 }
 """The opcodes that replace a paused packet by a reply, each with the function that builds the reply."""
+
+URGENT = frozenset({Opcode.BFD_MSG, Opcode.GATEWAY_STATUS, Opcode.UPLINK_PROBE})
+"""The opcodes whose delay would look like the failure of a link."""
 
 WITHOUT_ROWS = frozenset({*MADE, *PAUSED, Opcode.LOG, Opcode.PUT_ICMP4_INNER_IP4_SRC}) - {Opcode.PUT_ND_RA_OPTS}
 """The opcodes that can be handled before the southbound rows have arrived."""

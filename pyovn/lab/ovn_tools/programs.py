@@ -6,14 +6,14 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
-from pyovn.cli import detrace, icnbctl, icsbctl, inspection, nbctl, ovn_debug, sbctl, trace, vsctl, vtepctl
+from pyovn.cli import detrace, drain, icnbctl, icsbctl, inspection, nbctl, ovn_debug, sbctl, trace, vsctl, vtepctl
 from pyovn.cli.ctl import session
 from pyovn.cli.ctl.program import Program as CtlProgram
 from pyovn.cli.version import version_text
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.appctl import appctl, dpctl
 from pyovn.lab.ovn_tools.database_tools import graph, ovsdb_client, ovsdb_tool, undo
-from pyovn.lab.ovn_tools.doctor import doctor
+from pyovn.lab.ovn_tools.doctor import NodeSystem, doctor
 from pyovn.lab.ovn_tools.openflow import ofctl, open_switch
 from pyovn.lab.ovn_tools.questions import NodeAccess, check, outside, why
 from pyovn.lab.ovn_tools.run import Main, NodeRun, as_program
@@ -35,11 +35,15 @@ def _inspect(command: Callable[..., int], run: NodeRun) -> int:
     return command(run.words, run.env, run.out, run.err, run_ctl)
 
 
+def _drain(command: drain.Command, run: NodeRun) -> int:
+    return drain.run(command, run.words, lambda timeout_s: NodeSystem(run.node), run.out, run.err)
+
+
 PYOVN: dict[str, Main] = {
     "outside": outside,
     "check": check, "doctor": doctor, "graph": graph, "observe": _observe,
     "preview": partial(_inspect, inspection.preview), "problems": partial(_inspect, inspection.problems), "undo": undo,
-    "why": why,
+    "why": why, "drain": partial(_drain, drain.DRAIN), "undrain": partial(_drain, drain.UNDRAIN),
 }  # fmt: skip
 """The commands of `pyovn`."""
 

@@ -45,6 +45,9 @@ class Opcode(IntEnum):
     DHCP_RELAY_REQ_CHK = 28
     DHCP_RELAY_RESP_CHK = 29
     PUT_ICMP4_INNER_IP4_SRC = 30
+    # Upstream lacks these. They leave room for its next numbers.
+    GATEWAY_STATUS = 0x10000
+    UPLINK_PROBE = 0x10001
 
 
 def controller(

@@ -386,7 +386,7 @@ def reported(db: Engine, ref: str) -> Iterator[Fault]:
             fix = fault.fix
         if fix and not fix.details.is_northbound:
             fix = fix.but(host=host.machine if host else row.name, is_host_implied=True)
-        yield row_fault("Chassis", row.name, report.sentence, fix, chassis)
+        yield row_fault("Chassis", row.name, report.sentence, fix, chassis, is_warning=report.is_warning)
 
 
 def gateway_peer(db: Engine, ref: str) -> Iterator[Fault]:

@@ -32,6 +32,8 @@ EVPN = (
 )
 FUNCTION = "ls-add nfs -- lsp-add nfs nf-in -- lsp-add nfs nf-out -- nf-add nf1 1 nf-in nf-out"
 GROUP = f"{FUNCTION}\nnfg-add g1 1 inline nf1"
+TWO_GATEWAYS = "lrp-set-gateway-chassis r1-outside node1 9 -- lrp-set-gateway-chassis r1-outside node2 1"
+WATCHED_UPLINK = f"{TWO_GATEWAYS}\nnode1# {SET}ovn-uplink-failover=true; sleep 5"
 
 
 PROBES = "set NB_Global . options:svc_monitor_ip=169.254.0.1 options:svc_monitor_ip_dst=169.254.0.2"
@@ -602,7 +604,32 @@ _HOSTS = {
     "BFD with flow-based tunnels": _case(
         f"node2# {SET}ovn-enable-flow-based-tunnels=true",
         "Flow-based",
-        setup="lrp-set-gateway-chassis r1-outside node1 9 -- lrp-set-gateway-chassis r1-outside node2 1",
+        setup=TWO_GATEWAYS,
+    ),
+    "drained gateway": _case("node1# pyovn drain", "is drained, and has yielded", setup=TWO_GATEWAYS),
+    "gateway without a carrier": _case(
+        "node1# ip link set eth1 down",
+        "has no carrier",
+        setup=WATCHED_UPLINK,
+        then="node1# ip link set eth1 up; sleep 35",
+    ),
+    "gateway whose uplink has just returned": _case(
+        "node1# ip link set eth1 down; sleep 2; ip link set eth1 up",
+        "has proved stable",
+        setup=WATCHED_UPLINK,
+        then="node1# sleep 35",
+    ),
+    "gateway without its bridge": _case(
+        f"node1# {SET}ovn-bridge-mappings=physnet1:br-gone",
+        "has no carrier",
+        setup=WATCHED_UPLINK,
+        then=f"node1# {SET}ovn-bridge-mappings=physnet1:br-ex; sleep 35",
+    ),
+    "silent next hop": _case(
+        f"node1# {SET}ovn-uplink-probe=physnet1:172.16.0.99",
+        "does not answer",
+        setup=TWO_GATEWAYS,
+        then="node1# ovs-vsctl remove Open_vSwitch . external_ids ovn-uplink-probe",
     ),
     "IPsec without files": _case(
         "set NB_Global . ipsec=true",

@@ -30,6 +30,7 @@ from pyovn.diagnostics.engine.explain.depends import (
     used_uplinks,
 )
 from pyovn.diagnostics.engine.explain.doubts import reasons_to_doubt
+from pyovn.diagnostics.engine.explain.gateway_reports import failed_uplinks
 from pyovn.diagnostics.engine.explain.guest_doubts import second_interfaces, sparing_hairpin
 from pyovn.diagnostics.engine.explain.leads import with_leads
 from pyovn.diagnostics.engine.explain.notes import notes
@@ -351,6 +352,7 @@ def _find_doubts(attempts: list[Question]) -> Iterator[Fault]:
         yield from not_understood(request.context)
     for attempt in attempts:
         yield from outdated_on_path(attempt)
+        yield from failed_uplinks(attempt)
         yield from second_interfaces(attempt)
 
 

@@ -16,6 +16,7 @@ from pyovn.diagnostics.engine.explain.causes.hosts import own_tunnel, tunnels
 from pyovn.diagnostics.engine.explain.causes.outside import applied_rule
 from pyovn.diagnostics.engine.explain.causes.owners import cloud_on_path
 from pyovn.diagnostics.engine.explain.dhcp import without_lease
+from pyovn.diagnostics.engine.explain.gateway_reports import yielding_gateways
 from pyovn.diagnostics.engine.explain.known import dead_backends
 from pyovn.diagnostics.engine.explain.near_misses import near_miss
 from pyovn.diagnostics.engine.explain.outdated import outdated_on_path
@@ -70,6 +71,7 @@ def notes(question: Question) -> Iterator[str]:
         yield from _reports(question)
         if question.there and (balancer := used_balancer(question, question.there)):
             yield from (fault.sentence for fault in dead_backends(question, balancer))
+        yield from yielding_gateways(question)
 
 
 def _outer_addresses(question: Question) -> Iterator[str]:

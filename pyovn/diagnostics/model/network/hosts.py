@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pyovn.catalogue.hosts import Host, hosts_of
+from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.reports import decode
 from pyovn.catalogue.tunnels import obstacles
 from pyovn.catalogue.upstream import runs_upstream
@@ -27,7 +28,8 @@ def is_mapped(network: ReadNetwork, host: int, localnet: LogicalPort) -> bool:
     name = PortOptions.network_name(localnet.options)
     if chassis is None or name not in bridge_mappings(chassis):
         return host == ANY_HOST
-    return all(fault.network != name for fault in decode(_private(network, chassis).external_ids))
+    reports = decode(_private(network, chassis).external_ids)
+    return not any(fault.kind is Kind.MISSING_BRIDGE and fault.network == name for fault in reports)
 
 
 def is_compiled(network: ReadNetwork) -> bool:

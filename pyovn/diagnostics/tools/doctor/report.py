@@ -21,6 +21,7 @@ from pyovn.diagnostics.tools.doctor import (
     replaced,
     tls_files,
     tunnels,
+    yielding,
 )
 from pyovn.diagnostics.tools.doctor.copies import database_files
 from pyovn.diagnostics.tools.doctor.findings import (
@@ -50,6 +51,7 @@ class Role(Enum):
     COPY = "a backup server or relay"
     SOUTHBOUND_SERVER = "the southbound server's machine"
     RELAY = "a relay"
+    YIELDING_HOST = "a host with ovn-uplink-failover, ovn-uplink-probe or ovn-gateway-drain"
     IPSEC_HOST = "a host with ovs-monitor-ipsec"
     INTERCONNECTION = "a machine with ovn-ic"
     DATABASE_FILES = "a machine with a database file"
@@ -83,6 +85,7 @@ CHECKS = {
     "transport zones": Check(tunnels.transport_zones, Role.HOST),
     "bridge mappings": Check(physical.mappings, Role.HOST),
     "uplinks": Check(physical.uplinks, Role.HOST),
+    "gateway failover": Check(yielding.own_gateway, Role.YIELDING_HOST),
     "flows": Check(physical.flows, Role.HOST, needs_flows=True, sees_changes=True),
     "OpenFlow ports": Check(port_config.dropping_ports, Role.HOST),
     "MTUs": Check(mtus.mtus, Role.HOST),
@@ -144,6 +147,7 @@ def _roles(node: Node, *, probe: bool) -> set[Role]:
         Role.HOST_OR_CENTRAL: node.is_host or node.is_central,
         Role.SOUTHBOUND_SERVER: node.has_southbound_server,
         Role.RELAY: node.has_relay,
+        Role.YIELDING_HOST: node.is_host and _may_yield(node),
         Role.IPSEC_HOST: node.is_host and node.has_ipsec_monitor,
         Role.INTERCONNECTION: node.has_interconnection_daemon,
         Role.REPLACED: bool(replaced.replaced_files(node)) or replaced.has_leftover_datapath(node),
@@ -152,6 +156,13 @@ def _roles(node: Node, *, probe: bool) -> set[Role]:
     if any(applies.values()):
         applies |= {Role.ANY: True, Role.DATABASE_FILES: bool(node.database_files)}
     return {role for role in applies if applies[role]}
+
+
+def _may_yield(node: Node) -> bool:
+    try:
+        return bool(yielding.settings_in_use(node))
+    except CannotCheck:
+        return False
 
 
 def _lasting(first: Result, second: Result) -> Result:

@@ -30,6 +30,7 @@ from pyovn.diagnostics.tools.doctor.routing import needed_peers
 from pyovn.diagnostics.tools.doctor.services import restart, restart_switch
 from pyovn.diagnostics.tools.doctor.system import THIS_HOST, CannotCheck, IpObject, failure_of
 from pyovn.diagnostics.tools.doctor.tunnel_faults import UDP_PORTS, firewall_fault, remote_of, route_of, silent
+from pyovn.diagnostics.tools.doctor.yielding import other_gateways
 from pyovn.logical.hosts import listed
 from pyovn.packet.address_list import canonical_ip, is_loopback
 from pyovn.packet.bfd_session import ADMINISTRATIVE, DIAGNOSTICS
@@ -72,7 +73,10 @@ def identity(node: Node) -> Iterator[Fault]:
 
 
 def gateways(node: Node) -> Iterator[Fault]:
-    """Check that each router's gateway has a host, and so has each port of another availability zone."""
+    """Check that each router's gateway has a host, and so has each port of another availability zone. Also report
+    the gateways that have yielded their ports, or cannot.
+    """
+    yield from other_gateways(node)
     remote = node.bindings("type", ["remote"])
     # With ovn-ic, remote ports have no `requested-chassis`. ovn-kubernetes gives one to each.
     placed_by_cms = {row.datapath for row in remote if PortOptions.requested_chassis(row.options)}

@@ -117,6 +117,27 @@ groups:
         annotations:
           summary: "The bridge {{ $labels.bridge }} on {{ $labels.instance }} has no working uplink to the physical network {{ $labels.network }}."
 
+      - alert: OvnGatewayYielded
+        expr: ovn_gateway_yielding == 1 unless ovn_gateway_drained == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The gateway {{ $labels.instance }} has lost an uplink, and has yielded its ports. Run pyovn doctor there."
+
+      - alert: OvnGatewayCannotYield
+        expr: ovn_gateway_blocked == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The gateway {{ $labels.instance }} is drained or has lost an uplink, but has not yielded its ports. Run pyovn doctor there."
+
+      - alert: OvnGatewayLeftDrained
+        expr: ovn_gateway_drained == 1
+        for: 24h
+        labels: {severity: warning}
+        annotations:
+          summary: "The gateway {{ $labels.instance }} has been drained for a day. Run pyovn undrain there when the maintenance is over."
+
       - alert: OvnUnderlayDown
         expr: ovn_underlay_up == 0
         for: 2m

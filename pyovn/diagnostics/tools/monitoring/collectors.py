@@ -21,6 +21,7 @@ from pyovn.diagnostics.tools.doctor.system import CannotCheck, OutOfTime, failur
 from pyovn.diagnostics.tools.doctor.tls_files import certificate_files
 from pyovn.diagnostics.tools.doctor.tunnel_faults import remote_of
 from pyovn.diagnostics.tools.doctor.tunnels import wrong_endpoints
+from pyovn.diagnostics.tools.doctor.yielding import read_state, settings_in_use
 from pyovn.diagnostics.tools.map.metrics import (
     Metric,
     Samples,
@@ -224,6 +225,21 @@ def controller(node: Node) -> Iterator[Metric]:
         )
 
 
+def gateway(node: Node) -> Iterator[Metric]:
+    """Whether a gateway with `ovn-uplink-failover`, `ovn-uplink-probe` or `ovn-gateway-drain` has yielded its ports."""
+    state = read_state(node.system)
+    yield Metric("ovn_gateway_drained", "gauge", "Whether the gateway is told to drain.", [({}, state.is_drained)])
+    yield Metric(
+        "ovn_gateway_yielding", "gauge", "Whether the gateway has yielded its ports.", [({}, state.is_yielding)]
+    )
+    yield Metric(
+        "ovn_gateway_blocked",
+        "gauge",
+        "Whether the gateway is drained or has lost an uplink, and has not yielded its ports.",
+        [({}, state.is_blocked)],
+    )
+
+
 def tunnel_endpoint(node: Node) -> Iterator[Metric]:
     """Whether the host still has the addresses of its tunnel endpoints."""
     samples: Samples = [({}, not any(wrong_endpoints(node)))]
@@ -337,6 +353,9 @@ def _collectors(node: Node) -> Iterator[Collector]:
         yield ipsec
     if node.is_host:
         yield from (controller, tunnel_endpoint, uplinks, conntrack_zones)
+        with suppress(CannotCheck):
+            if settings_in_use(node):
+                yield gateway
     if node.is_central:
         yield from (progress, route_bfd)
 

@@ -1,0 +1,52 @@
+"""The reply to ovn-controller's management command `gateway-status`, which is JSON.
+
+`pyovn drain`, `doctor` and `metrics` read it, and may be of another release. So fields may be added, but must not
+change.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from pyovn.catalogue.host_facts import HostFact
+
+
+class Finding(msgspec.Struct, frozen=True):
+    sentence: str
+    fact: HostFact
+    network: str = ""
+    """The physical network that has failed, if any."""
+
+
+class StayingPort(msgspec.Struct, frozen=True):
+    name: str
+    obstacle: str
+    """The reason why the port cannot move to another gateway; empty if none is known."""
+
+
+class GatewayState(msgspec.Struct, frozen=True, kw_only=True):
+    is_drained: bool
+    is_yielding: bool
+    is_blocked: bool
+    """Whether the gateway is drained or has lost an uplink, and does not yield."""
+    has_database: bool
+    has_flows: bool
+    """Whether the switch has confirmed all flows."""
+    findings: tuple[Finding, ...]
+    ports: tuple[StayingPort, ...]
+    """The gateway ports that this host serves."""
+    moving_ports: tuple[str, ...]
+    """The ports that have left this host or come to it, and that their new gateway has not claimed yet."""
+    vm_ports: int
+
+
+def encode(state: GatewayState) -> str:
+    return msgspec.json.format(msgspec.json.encode(state)).decode() + "\n"
+
+
+def decode(reply: str) -> GatewayState | None:
+    """None if the reply is invalid."""
+    try:
+        return msgspec.json.decode(reply, type=GatewayState)
+    except (msgspec.DecodeError, UnicodeError, RecursionError):
+        return None

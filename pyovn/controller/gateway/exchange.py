@@ -1,0 +1,162 @@
+"""Exchanges the status with the other gateways.
+
+Only a gateway that is in trouble asks, so a healthy cloud sends nothing. An answer proves that the partner's
+ovn-controller runs, has installed its flows, and obeys the signal. A key in a database would outlast all that.
+
+The frames cross the existing tunnels with the key 0. No logical datapath has that key, so guests cannot send one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import NamedTuple
+
+from pyovn.controller.facts import store
+from pyovn.controller.gateway.duties import PARTNERS
+from pyovn.controller.gateway.status import ETHERTYPE, Message, Status, build, parse
+from pyovn.controller.host.interfaces import TUNNELS_TO
+from pyovn.controller.physical.tunnels import tunnel_to
+from pyovn.controller.pinctrl.request import Request
+from pyovn.controller.rule import Rule, put
+from pyovn.controller.tables import OFTable
+from pyovn.core.machine import NEVER
+from pyovn.logical.actions.userdata import Opcode
+from pyovn.openflow.action import Controller, Output
+from pyovn.openflow.fields import FIELDS
+from pyovn.openflow.match import Match
+from pyovn.openflow.message import PacketOut
+from pyovn.openflow.ports import CONTROLLER
+from pyovn.query import Engine, index
+from pyovn.schemas import sb
+
+QUESTION_INTERVAL_S = 0.5
+SILENCE_S = 2.0
+"""A partner that has not answered for this long is silent."""
+GREETING_S = 5.0
+"""The time in which a new partner's BFD session comes up, and its first answer arrives."""
+PATIENCE_S = 120.0
+"""How long the restart of a partner's ovn-controller may take."""
+PRIORITY = 200
+TO_CONTROLLER = Controller(userdata=Opcode.GATEWAY_STATUS.to_bytes(4, "big") + bytes(4))
+
+
+class Contact(Enum):
+    NEW = auto()
+    """The partner has had no time to answer yet."""
+    ANSWERS = auto()
+    SILENT = auto()
+    LOST = auto()
+    """The partner has been silent for longer than `PATIENCE_S`."""
+
+
+class Partner(NamedTuple):
+    """The fact about another gateway. Keyed by the uuid of its Chassis."""
+
+    contact: Contact
+    status: Status | None = None
+    """None unless the partner answers."""
+
+
+def _ofports(db: Engine, chassis: str) -> Iterator[tuple[int, str]]:
+    row = db.get(sb.Chassis, chassis)
+    if row is None:
+        return
+    for tunnel in TUNNELS_TO(db, row.name):
+        yield tunnel.ofport, chassis
+
+
+_BY_OFPORT = index((PARTNERS, _ofports))
+
+
+def status_rules(db: Engine, chassis: str) -> Iterator[Rule]:
+    """The flows that pass a partner's frames to ovn-controller."""
+    for ofport, _ in _ofports(db, chassis):
+        match = Match.of({"in_port": ofport, "tun_id": 0, "eth_type": ETHERTYPE})
+        yield Rule(OFTable.PHYSICAL_TO_LOGICAL, PRIORITY, match, (TO_CONTROLLER,))
+
+
+@dataclass(slots=True)
+class _Conversation:
+    began_at: float
+    heard_at: float = -NEVER
+    latest: Message | None = None
+    owes_answer: bool = False
+
+    def partner(self, now: float) -> Partner:
+        if self.latest is not None and now < self.heard_at + SILENCE_S:
+            return Partner(Contact.ANSWERS, self.latest.status)
+        if now < self.began_at + GREETING_S:
+            return Partner(Contact.NEW)
+        if now < max(self.began_at, self.heard_at) + PATIENCE_S:
+            return Partner(Contact.SILENT)
+        return Partner(Contact.LOST)
+
+
+class Exchange:
+    """Asks and answers the partners, and keeps a `Partner` fact for each."""
+
+    def __init__(self, db: Engine, first_serial: int) -> None:
+        self._db = db
+        self._conversations: dict[str, _Conversation] = {}
+        self._status = Status()
+        self._serial = first_serial
+        self._asks_at = NEVER
+
+    def receive(self, request: Request, now: float) -> bool:
+        """Handle a partner's frame; returns whether it is valid."""
+        message = parse(request.frame)
+        senders = _BY_OFPORT(self._db, request.read(FIELDS["in_port"]))
+        conversation = self._conversations.get(senders[0]) if senders else None
+        if message is None or conversation is None:
+            return False
+        conversation.latest = message
+        conversation.heard_at = now
+        conversation.owes_answer |= message.is_question
+        return True
+
+    def follow(self, now: float, *, can_hear: bool) -> None:
+        """Bring the facts up to date. While this host cannot hear its partners, their silence does not count."""
+        gained, lost = self._db.take(PARTNERS)
+        for chassis in lost:
+            del self._conversations[chassis]
+            store(self._db, Partner, chassis, None)
+        for chassis in gained:
+            self._conversations[chassis] = _Conversation(began_at=now)
+        for chassis, conversation in self._conversations.items():
+            if not can_hear:
+                conversation.began_at = now
+            store(self._db, Partner, chassis, conversation.partner(now))
+
+    def is_heard_by(self, chassis: str) -> bool:
+        """Whether the partner had this host's present status when it last spoke."""
+        latest = self._conversations[chassis].latest
+        return latest is not None and latest.heard == self._serial
+
+    def tell(self, status: Status, now: float, *, asks: bool) -> Iterator[PacketOut]:
+        """The answers that are owed, and the questions that are due. A new status is sent at once."""
+        has_changed = status != self._status
+        if has_changed:
+            self._status = status
+            self._serial += 1
+        is_question = asks and (has_changed or self._asks_at == NEVER or self._asks_at <= now)
+        if is_question:
+            self._asks_at = now + QUESTION_INTERVAL_S
+        elif not asks:
+            self._asks_at = NEVER
+
+        for chassis, conversation in self._conversations.items():
+            if not (is_question or conversation.owes_answer):
+                continue
+            conversation.owes_answer = False
+            tunnel = tunnel_to(self._db, chassis, None)
+            if tunnel is None:
+                continue
+            heard = conversation.latest.serial if conversation.latest else 0
+            frame = build(Message(self._serial, heard, is_question, status))
+            yield PacketOut(frame, (put("tun_id", 0), Output(tunnel.ofport)), CONTROLLER)
+
+    def due(self) -> float:
+        """The time of the next question. The contacts matter only while this host asks, so they need no timer."""
+        return self._asks_at

@@ -1,0 +1,126 @@
+"""Describes a gateway that has yielded, or cannot, for the log, `pyovn problems` and the command `gateway-status`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.catalogue import host_facts
+from pyovn.catalogue.gateway_state import Finding, GatewayState, StayingPort
+from pyovn.controller.binding.ha import is_yielding, members_of
+from pyovn.controller.binding.ports import PINNED, VIF, is_here
+from pyovn.controller.facts import GATEWAY
+from pyovn.controller.gateway.duties import duty_of
+from pyovn.controller.gateway.status import Uplink
+from pyovn.controller.gateway.succession import failure_of, obstacle_of
+from pyovn.controller.gateway.uplinks import cards_of
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.settings import is_on
+from pyovn.logical.hosts import GATEWAY_TYPES
+from pyovn.query import Engine
+from pyovn.schemas import sb
+from pyovn.schemas.vswitch_settings import HostIds
+
+STAYS_DEAD = "distributed floating IPs on this host cannot move, and stay unreachable"
+
+
+class Trouble(NamedTuple):
+    """This fact exists while this gateway has a reason to yield. Keyed by `GATEWAY`."""
+
+    is_drained: bool
+    failed: tuple[Uplink, ...]
+    recovering: tuple[Uplink, ...] = ()
+    """The uplinks that have returned, but are not yet stable."""
+    obstacle: str = ""
+
+
+def findings(db: Engine) -> Iterator[Finding]:
+    trouble = db.get(Trouble, GATEWAY)
+    if trouble is None:
+        return
+    if is_yielding(db):
+        yield from _reasons_to_yield(db, trouble)
+        return
+    if trouble.is_drained and trouble.obstacle:
+        sentence = f"this gateway is drained, but cannot yield its ports: {trouble.obstacle}"
+        yield Finding(sentence, host_facts.BlockedDrain())
+    for uplink in trouble.failed:
+        if trouble.obstacle:
+            sentence = f"{failure_of(uplink)}, but this gateway cannot yield its ports: {trouble.obstacle}"
+        else:
+            sentence = f"{failure_of(uplink)}, and this gateway has no standby that is known to be better off"
+        yield _of_uplink(db, sentence, uplink)
+
+
+def _reasons_to_yield(db: Engine, trouble: Trouble) -> Iterator[Finding]:
+    if trouble.is_drained:
+        yield Finding("this gateway is drained, and has yielded its ports", host_facts.DrainedGateway())
+    for uplink in trouble.failed:
+        sentence = f"this gateway has yielded its ports, because {failure_of(uplink)}; {STAYS_DEAD}"
+        yield _of_uplink(db, sentence, uplink)
+    for network in sorted({uplink.network for uplink in trouble.recovering}):
+        sentence = f"this gateway has yielded its ports until the physical network {network} has proved stable"
+        yield Finding(sentence, host_facts.RecoveringUplink())
+    if not (trouble.is_drained or trouble.failed or trouble.recovering):
+        sentence = "this gateway has yielded its ports until its uplinks have proved stable"
+        yield Finding(sentence, host_facts.RecoveringUplink())
+
+
+def _of_uplink(db: Engine, sentence: str, uplink: Uplink) -> Finding:
+    if uplink.next_hop:
+        return Finding(sentence, host_facts.SilentNextHop(), uplink.network)
+    card = min((card.name for card in cards_of(db, uplink.network)), default=None)
+    return Finding(sentence, host_facts.LostCarrier(card), uplink.network)
+
+
+def gateway_state(db: Engine, *, has_database: bool, has_flows: bool) -> GatewayState:
+    """The reply to `gateway-status`. It reads all ports of the host."""
+    staying = []
+    moving = []
+    for port in _gateway_ports(db):
+        is_served = is_here(db, port.uuid)
+        if is_served:
+            staying.append(StayingPort(port.logical_port, _reason_to_stay(db, port)))
+        if port.chassis is None or (port.chassis == chassis_ref(db)) != is_served:
+            moving.append(port.logical_port)
+    bound = (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "chassis", chassis_ref(db) or ""))
+    trouble = db.get(Trouble, GATEWAY)
+    return GatewayState(
+        is_drained=is_on(db, HostIds.ovn_gateway_drain),
+        is_yielding=is_yielding(db),
+        is_blocked=trouble is not None and not is_yielding(db) and bool(trouble.obstacle or trouble.failed),
+        has_database=has_database,
+        has_flows=has_flows,
+        findings=tuple(findings(db)),
+        ports=tuple(staying),
+        moving_ports=tuple(moving),
+        vm_ports=sum(1 for port in bound if port and port.type == VIF),
+    )
+
+
+def _gateway_ports(db: Engine) -> list[sb.PortBinding]:
+    """The ports that this host serves or could serve as a gateway, by name."""
+    ports = []
+    for kind in (*GATEWAY_TYPES, *PINNED):
+        for ref in db.find(sb.PortBinding, "type", kind):
+            port = db.get(sb.PortBinding, ref)
+            if port is None:
+                continue
+            members = members_of(db, port.ha_chassis_group or "")
+            if is_here(db, ref) or any(member.chassis == chassis_ref(db) for member in members):
+                ports.append(port)
+    return sorted(ports, key=lambda port: port.logical_port)
+
+
+def _reason_to_stay(db: Engine, port: sb.PortBinding) -> str:
+    """The reason why a port cannot move; empty if it can, or if this gateway has no reason to yield."""
+    if port.type in PINNED:
+        return "a gateway router or L2 gateway has no standby"
+    group = db.get(sb.HAChassisGroup, port.ha_chassis_group or "")
+    if group is None or len(group.ha_chassis) < 2:
+        return "no other gateway chassis is configured"
+    trouble = db.get(Trouble, GATEWAY)
+    duty = duty_of(db, port.uuid)
+    if trouble is None or duty is None or not trouble.obstacle:
+        return ""
+    return obstacle_of(db, duty) or "a gateway yields all its ports together, and others cannot move"

@@ -1,0 +1,175 @@
+"""Compares this gateway with the others: which would get its ports, and whether traffic would gain or lose by that.
+
+A gateway begins to yield only if its successors are known to be well. It goes on yielding unless one is known to be
+worse. The gap between the two rules keeps the ports in place when gateways notice a common fault at different times.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.controller.binding.ha import has_yielded, is_alive, is_available, is_yielding
+from pyovn.controller.gateway.duties import DUTIES, HOLDERS, Duty
+from pyovn.controller.gateway.exchange import Contact, Partner
+from pyovn.controller.gateway.status import Health, Status, Uplink, checksum
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.query import Engine, each, index, query
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import ChassisConfig
+
+
+class Own(NamedTuple):
+    """The fact about this gateway. Keyed by `OWN`."""
+
+    status: Status = Status()
+    failed: tuple[Uplink, ...] = ()
+    """The watched uplinks that are down."""
+    has_database: bool = False
+    """Whether the southbound database has been in reach for a while."""
+
+
+OWN = "own"
+
+
+def _own(db: Engine) -> Own:
+    return db.get(Own, OWN) or Own()
+
+
+def _partner(db: Engine, chassis: str) -> Partner:
+    return db.get(Partner, chassis) or Partner(Contact.NEW)
+
+
+@query
+def name_of(db: Engine, chassis: str) -> str:
+    row = db.get(sb.Chassis, chassis)
+    return row.name if row else ""
+
+
+def _standbys(db: Engine, duty: Duty) -> tuple[str, ...]:
+    """The members that come after this host."""
+    return duty.members[duty.members.index(chassis_ref(db) or "") + 1 :]
+
+
+def _is_awaited(db: Engine, chassis: str) -> bool:
+    """Whether a gateway that yields should give a partner time, as after a boot, or when a new group has it."""
+    row = db.get(sb.Chassis, chassis)
+    may_answer = row is not None and ChassisConfig.is_pyovn(row.other_config)
+    return is_yielding(db) and may_answer and _partner(db, chassis).contact is Contact.NEW
+
+
+@query
+def successor_of(db: Engine, duty: Duty) -> str | None:
+    """The chassis that has the ports of a duty while this host yields."""
+    for chassis in duty.members:
+        if chassis != chassis_ref(db) and (is_available(db, chassis) or _is_awaited(db, chassis)):
+            return chassis
+    return None
+
+
+def _successor(db: Engine, duty: Duty) -> Iterator[str]:
+    if successor := successor_of(db, duty):
+        yield successor
+
+
+SUCCESSORS = each((DUTIES, _successor))
+
+
+def _gains(db: Engine, duty: Duty) -> Iterator[Uplink]:
+    failed = [uplink for uplink in _own(db).failed if uplink.network in duty.networks]
+    if not failed:
+        return
+    for chassis in _standbys(db, duty):
+        status = _partner(db, chassis).status
+        if status is None or not is_available(db, chassis):
+            continue
+        for uplink in failed:
+            if status.health(uplink) is Health.UP:
+                yield uplink
+
+
+GAINS = each((DUTIES, _gains))
+"""This host's failed uplinks that work on a standby. That need not be the successor, which may yield in turn."""
+
+
+@query
+def obstacle_of(db: Engine, duty: Duty) -> str:
+    """The reason why the ports of a duty forbid this host to yield; empty if they do not."""
+    successor = successor_of(db, duty)
+    if successor is None:
+        return _lack_of_successor(db, duty)
+    if successor not in _standbys(db, duty):
+        # The ports are on a preferred gateway, whether this host yields or not.
+        return ""
+    status = _partner(db, successor).status
+    if status is not None:
+        return _weakness(db, duty, name_of(db, successor), status)
+    if _is_awaited(db, successor) or _is_restarting(db, duty, successor):
+        return ""
+    return f"{name_of(db, successor)} does not answer, as its ovn-controller is stopped, upstream's, or before 26.3.12"
+
+
+def _lack_of_successor(db: Engine, duty: Duty) -> str:
+    reasons = []
+    for chassis in duty.members:
+        if chassis == chassis_ref(db):
+            continue
+        is_drawn_back = is_alive(db, chassis) and has_yielded(db, chassis)
+        reasons.append(f"{name_of(db, chassis)} {'has yielded' if is_drawn_back else 'is down'}")
+    return " and ".join(reasons) or "no other gateway of its group is registered"
+
+
+def _is_restarting(db: Engine, duty: Duty, successor: str) -> bool:
+    """Whether a silent successor still has the ports, and so their flows. A controller that ignores the signal would
+    release them.
+
+    Without the southbound database, they are still shown on this host.
+    """
+    if not is_yielding(db) or _partner(db, successor).contact is not Contact.SILENT:
+        return False
+    return set(HOLDERS(db, duty)) <= {successor, chassis_ref(db)}
+
+
+def _weakness(db: Engine, duty: Duty, name: str, theirs: Status) -> str:
+    """The way in which a successor is worse off than this host; empty if there is none."""
+    own = _own(db)
+    for uplink, health in theirs.uplinks:
+        if uplink.network in duty.networks and _is_worse(db, health, own.status.health(uplink)):
+            return f"on {name}, {failure_of(uplink)}"
+    if theirs.lacks_database and own.has_database and not own.failed:
+        # Outdated rows are bad enough to end a drain, but better than a dead uplink.
+        return f"{name} does not reach the southbound database"
+    if not is_yielding(db):
+        for number in theirs.unreached:
+            for host in _REACHED(db, number):
+                return f"{name} has no working tunnel to {host}"
+    return ""
+
+
+def _is_worse(db: Engine, theirs: Health, ours: Health | None) -> bool:
+    if is_yielding(db):
+        return theirs is Health.DOWN and ours in (Health.UP, None)
+    return theirs is not Health.UP and ours is not Health.DOWN
+
+
+def _reached(db: Engine, chassis: str) -> Iterator[tuple[int, str]]:
+    if is_alive(db, chassis):
+        yield checksum(name_of(db, chassis)), name_of(db, chassis)
+
+
+_REACHED = index((sb.Chassis, _reached))
+"""The names of the hosts to which BFD is up, by their checksums."""
+
+
+def _obstacle(db: Engine, duty: Duty) -> Iterator[str]:
+    if obstacle := obstacle_of(db, duty):
+        yield obstacle
+
+
+OBSTACLES = each((DUTIES, _obstacle))
+
+
+def failure_of(uplink: Uplink) -> str:
+    if uplink.next_hop:
+        return f"the next hop {uplink.next_hop} on the physical network {uplink.network} does not answer"
+    return f"the physical network {uplink.network} has no carrier"

@@ -1,0 +1,179 @@
+"""Watches the physical networks that this gateway needs: their carriers, and their next hops."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.controller.gateway.duties import NETWORKS
+from pyovn.controller.gateway.probes import Probe, plugs_of, source_mac
+from pyovn.controller.gateway.settings import NextHop, next_hops
+from pyovn.controller.gateway.status import Health, Uplink
+from pyovn.controller.host.patch import bridge_of
+from pyovn.controller.host.settings import bridge_mappings, is_on
+from pyovn.controller.pinctrl.request import Request
+from pyovn.core.machine import NEVER
+from pyovn.openflow.message import PacketOut
+from pyovn.query import Engine, index, query, some
+from pyovn.schemas import vswitch
+from pyovn.schemas.vswitch_settings import HostIds
+
+BLIP_S = 0.5
+"""A carrier is down when it has been lost for this long."""
+SETTLING_S = 2.0
+"""How long a carrier that has returned stays doubtful. By then all gateways have noticed a common repair."""
+FLAPS = 3
+FLAPS_WITHIN_S = 30.0
+FLAP_S = 1.0
+"""A carrier that is lost `FLAPS` times within `FLAPS_WITHIN_S` is down at once, and for at least `FLAP_S`."""
+CARD_TYPES = ("", "system", "dpdk", "afxdp")
+
+
+class Card(NamedTuple):
+    """An interface by which frames can leave a bridge: a network card, a Linux bond or VLAN device, or a veth."""
+
+    name: str
+    has_carrier: bool | None
+    """None while ovs-vswitchd has not reported it, as after a restart of the host's database."""
+
+
+def _card(db: Engine, ref: str) -> Iterator[tuple[str, Card]]:
+    row = db.get(vswitch.Interface, ref)
+    if row is None:
+        return
+    if row.error:
+        card = Card(row.name, has_carrier=False)
+    elif row.link_state is None:
+        card = Card(row.name, has_carrier=None)
+    else:
+        card = Card(row.name, has_carrier=row.link_state == "up")
+    for port in db.find(vswitch.Port, "interfaces", ref):
+        for bridge in db.find(vswitch.Bridge, "ports", port):
+            yield bridge, card
+
+
+_CARDS = index((some(vswitch.Interface, lambda row: row.type in CARD_TYPES), _card))
+
+
+def cards_of(db: Engine, network: str) -> tuple[Card, ...]:
+    return _CARDS(db, bridge_of(db, network) or "")
+
+
+@query
+def has_carrier(db: Engine, network: str) -> bool | None:
+    """Whether a card of the network's bridge has a carrier; None if that is not known now.
+
+    A bridge without cards counts as connected, because the host may route for it.
+    """
+    if bridge_of(db, network) is None:
+        return False
+    states = {card.has_carrier for card in cards_of(db, network)}
+    if not states or True in states:
+        return True
+    return None if None in states else False
+
+
+class Carrier:
+    """The recent history of one physical network's carrier."""
+
+    def __init__(self, *, is_present: bool) -> None:
+        self._is_present = is_present
+        self._changed_at = -NEVER
+        self._losses: deque[float] = deque(maxlen=FLAPS)
+        self._flaps_until = -NEVER
+
+    def note(self, now: float, *, is_present: bool) -> None:
+        if is_present == self._is_present:
+            return
+        self._is_present = is_present
+        self._changed_at = now
+        if is_present:
+            return
+        self._losses.append(now)
+        if len(self._losses) == FLAPS and now < self._losses[0] + FLAPS_WITHIN_S:
+            self._flaps_until = now + FLAP_S
+
+    @property
+    def _settles_at(self) -> float:
+        return self._changed_at + (SETTLING_S if self._is_present else BLIP_S)
+
+    def health(self, now: float) -> Health:
+        if now < self._flaps_until:
+            return Health.DOWN
+        if now < self._settles_at:
+            return Health.DOUBTFUL
+        return Health.UP if self._is_present else Health.DOWN
+
+    def due(self, now: float) -> float:
+        return min((at for at in (self._settles_at, self._flaps_until) if at > now), default=NEVER)
+
+
+class Uplinks:
+    """The health of all uplinks."""
+
+    def __init__(self, db: Engine) -> None:
+        self._db = db
+        self._carriers: dict[str, Carrier] = {}
+        self._probes: dict[NextHop, Probe] = {}
+
+    def follow(self, now: float) -> list[PacketOut]:
+        """Read the carriers; returns the probes that are due."""
+        self._follow_carriers(now)
+        self._follow_next_hops()
+        packets: list[PacketOut] = []
+        for probe in self._probes.values():
+            packets += probe.tick(now)
+        return packets
+
+    def _follow_carriers(self, now: float) -> None:
+        gained, lost = self._db.take(NETWORKS)
+        for network in lost:
+            del self._carriers[network]
+        for network in gained:
+            self._carriers[network] = Carrier(is_present=has_carrier(self._db, network) is not False)
+        for network, carrier in self._carriers.items():
+            is_present = has_carrier(self._db, network)
+            if is_present is not None:
+                carrier.note(now, is_present=is_present)
+
+    def _follow_next_hops(self) -> None:
+        known, self._probes = self._probes, {}
+        for next_hop in next_hops(self._db):
+            plugs = plugs_of(self._db, next_hop)
+            if not plugs:
+                continue
+            mac = source_mac(self._db, next_hop.network)
+            probe = known.get(next_hop)
+            if probe is None or (probe.plugs, probe.mac) != (plugs, mac):
+                probe = Probe(next_hop, plugs, mac)
+            self._probes[next_hop] = probe
+
+    def note_flows(self, *, are_installed: bool) -> None:
+        """Start or stop the probes, because the switch has all flows or has gone."""
+        for probe in self._probes.values():
+            probe.has_flows = are_installed
+
+    def receive(self, request: Request, now: float) -> bool:
+        """Handle a frame for a probe's MAC address; returns whether it is an answer."""
+        return any(probe.receive(request.frame, now) for probe in self._probes.values())
+
+    def health(self, now: float) -> dict[Uplink, Health]:
+        """The health of each carrier and next hop. A next hop is no better than its carrier."""
+        found = {Uplink(network): carrier.health(now) for network, carrier in self._carriers.items()}
+        for next_hop, probe in self._probes.items():
+            uplink = Uplink(next_hop.network, str(next_hop.address))
+            found[uplink] = max(probe.health(now), found[uplink.carrier])
+        return found
+
+    def is_watched(self, uplink: Uplink) -> bool:
+        """Whether the uplink's failure is a reason to yield. The others only count against a successor."""
+        if uplink.next_hop:
+            return True
+        is_mapped = uplink.network in dict(bridge_mappings(self._db))
+        return is_mapped and is_on(self._db, HostIds.ovn_uplink_failover)
+
+    def due(self, now: float) -> float:
+        carriers = (carrier.due(now) for carrier in self._carriers.values())
+        probes = (probe.sends_at for probe in self._probes.values())
+        return min((*carriers, *probes), default=NEVER)

@@ -1,0 +1,350 @@
+"""Gateways whose uplinks fail, in the lab."""
+
+import pytest
+
+from pyovn.schemas import sb
+from tests.controller.gateway.site import (
+    EAST_WEST,
+    FAILOVER,
+    HAIRPIN,
+    INBOUND,
+    OUT,
+    OWN_OUT,
+    PROBE,
+    SECOND_OUT,
+    Path,
+    Site,
+)
+
+pytestmark = pytest.mark.ci_only
+
+THREE_GATEWAYS = ("c1", "gw1", "gw2", "gw3")
+MOVE_S = 0.2
+FAILOVER_S = 0.7
+
+
+def test_without_the_settings_nothing_moves_and_nothing_is_added():
+    site = Site()
+    assert site.lost(3, lambda: site.link("down", "gw1"), OUT)[0] >= 2.4
+    assert site.holder() == "gw1"
+    assert not any("may-yield" in row.other_config for row in site.net.rows(sb.Chassis))
+    assert "0x88b5" not in site.net.must("gw1", "ovs-ofctl dump-flows br-int table=0")
+
+
+def test_no_frame_crosses_a_card_that_is_down():
+    site = Site()
+    site.link("down", "gw1")
+    card = site.net.nodes["gw1"].devices.find("eth1")
+    counted = card.sent.packets, card.received.packets
+    assert site.lost(1, None, OUT, INBOUND) == [1, 1]
+    assert (card.sent.packets, card.received.packets) == counted
+
+
+def test_router_leaves_a_failed_uplink_and_returns_when_it_is_stable():
+    site = Site(FAILOVER)
+    *outward, east_west = site.lost(3, lambda: site.link("down", "gw1"), OUT, OWN_OUT, INBOUND, EAST_WEST)
+    assert max(outward) <= FAILOVER_S
+    assert east_west == 0
+    assert site.holder() == "gw2"
+
+    site.link("up", "gw1")
+    site.net.wait(29)
+    assert site.holder() == "gw2"
+    assert max(site.lost(5, None, OUT, OWN_OUT, INBOUND)) <= MOVE_S
+    assert site.holder() == "gw1"
+
+
+def test_healthy_gateways_send_each_other_nothing():
+    site = Site(FAILOVER, PROBE)
+    site.net.wait(10)
+    flows = site.net.must("gw2", "ovs-ofctl dump-flows br-int table=0,dl_type=0x88b5")
+    site.net.wait(10)
+    counters = [word for word in flows.split() if word.startswith("n_packets")]
+    assert counters
+    assert all(word in site.net.must("gw2", "ovs-ofctl dump-flows br-int table=0,dl_type=0x88b5") for word in counters)
+
+
+def test_two_hosts_are_enough():
+    site = Site(FAILOVER, hosts=("gw1", "gw2"), far="gw2")
+    assert site.lost(3, lambda: site.link("down", "gw2"), OUT, OWN_OUT, INBOUND) == [0, 0, 0]
+    site.link("up", "gw2")
+    site.net.wait(3)
+    assert max(site.lost(3, lambda: site.link("down", "gw1"), OUT, OWN_OUT, INBOUND, HAIRPIN)) <= FAILOVER_S
+    assert site.holder() == "gw2"
+
+
+def test_failover_needs_no_southbound_database():
+    site = Site(FAILOVER)
+    site.net.cable("c1", "down")
+    site.net.wait(40)
+    assert max(site.lost(3, lambda: site.link("down", "gw1"), OWN_OUT, INBOUND)) <= FAILOVER_S
+
+
+def test_blip_moves_nothing_but_repeated_blips_do():
+    site = Site(FAILOVER)
+    before = site.claims()
+    for expected in ("gw1", "gw1", "gw2"):
+        assert site.claims() == before
+        site.link("down", "gw1")
+        site.net.wait(0.2)
+        site.link("up", "gw1")
+        site.net.wait(5)
+        assert site.holder() == expected
+
+
+def test_flapping_uplink_moves_the_router_once():
+    site = Site(FAILOVER)
+    before = site.claims()
+    for _ in range(12):
+        for state, seconds in (("down", 2), ("up", 3)):
+            site.link(state, "gw1")
+            site.net.wait(seconds)
+    assert (site.holder(), site.claims()) == ("gw2", before + 1)
+
+
+def test_unused_network_does_not_count():
+    site = Site(FAILOVER)
+    assert site.lost(3, lambda: site.link("down", "gw1", network="second"), OUT) == [0]
+    assert site.holder() == "gw1"
+
+
+@pytest.mark.parametrize("skew_s", [-0.4, 0, 0.4])
+def test_nothing_moves_when_all_uplinks_fail_and_return(skew_s):
+    site = Site(FAILOVER, PROBE)
+    before = site.claims()
+    first, second = ("gw1", "gw2") if skew_s >= 0 else ("gw2", "gw1")
+
+    def change(state):
+        site.link(state, first)
+        site.net.wait(abs(skew_s))
+        site.link(state, second)
+
+    assert site.lost(6, lambda: change("down"), HAIRPIN) == [0]
+    assert site.lost(6, lambda: change("up"), HAIRPIN) == [0]
+    assert site.claims() == before
+
+
+def test_router_of_a_healthy_network_moves_too_and_keeps_working():
+    site = Site(FAILOVER)
+    site.add_second_router("gw1", "gw2")
+    failed, healthy = site.lost(3, lambda: site.link("down", "gw1"), OUT, SECOND_OUT)
+    assert failed <= FAILOVER_S
+    assert healthy <= MOVE_S
+    assert site.holder("cr-r2-pub") == "gw2"
+
+
+def test_gateway_keeps_its_routers_if_the_standby_has_lost_another_network():
+    site = Site(FAILOVER)
+    site.add_second_router("gw1", "gw2")
+    site.link("down", "gw2", network="second")
+    assert site.lost(4, lambda: site.link("down", "gw1"), SECOND_OUT, HAIRPIN) == [0, 0]
+    assert "cannot yield its ports: on gw2, the physical network second has no carrier" in site.log("gw1")
+
+
+def test_network_of_a_tenant_vlan_counts_against_the_standby():
+    site = Site(FAILOVER)
+    site.nbctl("lsp-add-localnet-port db db-wire second")
+    site.link("down", "gw2", network="second")
+    site.link("down", "gw1")
+    site.net.wait(4)
+    assert site.holder() == "gw1"
+
+
+def test_gateways_that_would_yield_to_each_other_take_turns():
+    site = Site(FAILOVER)
+    site.add_second_router("gw2", "gw1")
+    before = site.claims() + site.claims("cr-r2-pub")
+    site.link("down", "gw1")
+    site.link("down", "gw2", network="second")
+    site.net.wait(20)
+    assert (site.holder(), site.holder("cr-r2-pub")) == ("gw2", "gw2")
+    assert site.claims() + site.claims("cr-r2-pub") == before + 1
+
+
+def test_third_gateway_serves_when_two_have_failed():
+    site = Site(FAILOVER, hosts=THREE_GATEWAYS)
+    assert max(site.lost(3, lambda: site.link("down", "gw1", "gw2"), OUT, OWN_OUT, INBOUND)) <= FAILOVER_S
+    assert site.holder() == "gw3"
+
+
+def test_gateway_returns_at_once_when_its_successor_dies():
+    site = Site(FAILOVER, db1="c1")
+    site.link("down", "gw1")
+    site.net.wait(2)
+    assert site.lost(6, lambda: site.net.stop("gw2"), HAIRPIN)[0] <= 3.2
+    assert site.holder() == "gw1"
+
+
+@pytest.mark.parametrize("host", ["gw1", "gw2"])
+def test_router_stays_moved_through_a_restart_of_a_controller(host):
+    site = Site(FAILOVER)
+    site.link("down", "gw1")
+    site.net.wait(2)
+
+    def restart():
+        site.net.stop(host, "ovn-controller")
+        site.net.wait(8)
+        site.net.start(host, "ovn-controller")
+
+    assert site.lost(16, restart, OUT, INBOUND) == [0, 0]
+    assert site.holder() == "gw2"
+
+
+def test_gateway_does_not_yield_to_a_stopped_controller():
+    site = Site(FAILOVER)
+    site.net.stop("gw2", "ovn-controller")
+    assert site.lost(5, lambda: site.link("down", "gw1"), HAIRPIN) == [0]
+    assert "cannot yield its ports: gw2 does not answer" in site.log("gw1")
+
+
+def test_gateway_does_not_yield_to_a_standby_that_a_host_cannot_reach():
+    site = Site(FAILOVER, hosts=("c1", "c2", "gw1", "gw2"), far="c2", db1="c1")
+    site.net.underlay.cut.add(frozenset(site.net.nodes[name].address for name in ("c2", "gw2")))
+    site.net.wait(10)
+    assert site.lost(4, lambda: site.link("down", "gw1"), HAIRPIN) == [0]
+    assert "gw2 has no working tunnel to c2" in site.log("gw1")
+
+
+def test_new_router_with_another_standby_does_not_bring_the_gateway_back():
+    site = Site(FAILOVER, hosts=THREE_GATEWAYS)
+    site.nbctl("lrp-del-gateway-chassis r1-outside gw3")
+    site.link("down", "gw1")
+    site.net.wait(10)
+    site.nbctl("lr-add new -- lrp-add new new-out 0a:00:00:00:05:01 172.16.0.11/24")
+    site.nbctl("lsp-add-router-port outside outside-new new-out")
+    chassis = "lrp-set-gateway-chassis new-out gw1 20 -- lrp-set-gateway-chassis new-out gw3 10"
+    assert site.lost(8, lambda: site.nbctl(chassis), OUT) == [0]
+    assert site.holder("cr-new-out") == "gw3"
+
+
+def test_external_port_follows_its_own_network():
+    site = Site(FAILOVER)
+    site.nbctl("ls-add vlan -- lsp-add-localnet-port vlan vlan-wire second -- lsp-add vlan metal")
+    site.nbctl("lsp-set-type metal external -- lsp-set-addresses metal '0a:00:00:00:03:01 172.17.0.50'")
+    site.nbctl("ha-chassis-group-add metal")
+    site.nbctl("ha-chassis-group-add-chassis metal gw1 20 -- ha-chassis-group-add-chassis metal gw2 10")
+    site.nbctl("--id=@g get HA_Chassis_Group metal -- set Logical_Switch_Port metal ha_chassis_group=@g")
+    site.net.wait(2)
+    assert site.holder("metal") == "gw1"
+    site.link("down", "gw1", network="second")
+    site.net.wait(1)
+    assert site.holder("metal") == "gw2"
+
+
+def test_turning_the_setting_off_brings_the_router_back():
+    site = Site(FAILOVER)
+    site.link("down", "gw1")
+    site.net.wait(2)
+    site.set("ovn-uplink-failover=false", "gw1", "gw2")
+    site.net.wait(1)
+    assert site.holder() == "gw1"
+    assert "0x88b5" not in site.net.must("gw1", "ovs-ofctl dump-flows br-int table=0")
+    assert "yield" not in site.net.must("c1", "pyovn problems")
+
+
+def test_gateway_that_has_yielded_is_not_reported_as_dead():
+    site = Site(FAILOVER)
+    site.link("down", "gw1")
+    site.net.wait(20)
+    assert not any("ovn-tunnels-down" in row.external_ids for row in site.net.rows(sb.ChassisPrivate))
+
+
+# Probes
+
+
+@pytest.mark.parametrize("next_hop", ["172.16.0.1", "2001:db8::1"])
+def test_probe_finds_an_uplink_that_keeps_its_carrier(next_hop):
+    site = Site()
+    site.net.must("outside", "ip addr add 2001:db8::1/64 dev eth0")
+    site.set(f"ovn-uplink-probe=outside:{next_hop}", "gw1", "gw2")
+    site.net.wait(5)
+    assert max(site.lost(6, lambda: site.silence("gw1"), OUT, INBOUND)) <= 3.7
+    assert site.holder() == "gw2"
+    assert f"the next hop {next_hop} on the physical network outside does not answer" in site.log("gw1")
+
+    site.unsilence("gw1")
+    site.net.wait(35)
+    assert site.holder() == "gw1"
+
+
+def test_next_hop_that_is_dead_for_all_moves_nothing():
+    site = Site(PROBE)
+    before = site.claims()
+    for phase_s in (0.1, 0.3, 0.6):
+        site.net.wait(phase_s)
+        assert site.lost(6, lambda: site.net.cable("outside", "down"), HAIRPIN) == [0]
+        assert site.lost(4, lambda: site.net.cable("outside", "up"), HAIRPIN) == [0]
+    assert site.claims() == before
+
+
+def test_wrong_address_does_not_hide_a_real_failure_or_prevent_the_return():
+    site = Site(f"{PROBE},outside:172.16.0.99")
+    site.silence("gw1")
+    site.net.wait(5)
+    assert site.holder() == "gw2"
+    site.unsilence("gw1")
+    site.net.wait(35)
+    assert site.holder() == "gw1"
+
+
+def test_standby_that_does_not_probe_is_not_known_to_be_better():
+    site = Site(FAILOVER)
+    site.set(PROBE, "gw1")
+    site.net.cable("outside", "down")
+    site.net.wait(8)
+    assert site.holder() == "gw1"
+
+
+def test_probes_use_no_address_and_leave_no_trace():
+    site = Site()
+    site.net.must("outside", "ip addr add 2001:db8::1/64 dev eth0")
+    bindings = {row.ip for row in site.net.rows(sb.MACBinding)}
+    with site.net.capture("outside", "arp.op == 1 || nd_ns") as frames:
+        site.set(f"{PROBE},outside:2001:db8::1", "gw1", "gw2")
+        site.net.wait(5)
+    ordinary = ("172.16.0.1", "172.16.0.10")
+    requests = [frame for frame in frames if frame["eth.type"] == 0x806 and frame["arp.spa"] not in ordinary]
+    solicitations = [frame for frame in frames if frame["eth.type"] == 0x86DD and frame["nd.target"] == "2001:db8::1"]
+    assert {frame["arp.spa"] for frame in requests} == {"0.0.0.0"}
+    assert len({frame["eth.src"] for frame in requests}) == 2
+    assert sum(frame["eth.dst"] == "ff:ff:ff:ff:ff:ff" for frame in requests) == 2
+    assert solicitations
+    assert all(frame["ip6.src"].startswith("fe80::") for frame in solicitations)
+    assert {row.ip for row in site.net.rows(sb.MACBinding)} == bindings
+
+
+def test_probe_uses_the_vlan_whose_router_port_has_the_next_hop():
+    site = Site()
+    site.net.must("outside", "ip link add link eth0 name eth0.7 type vlan id 7")
+    site.net.must("outside", "ip addr add 172.18.0.1/24 dev eth0.7; ip link set eth0.7 up")
+    site.nbctl("ls-add tagged -- lsp-add tagged wire7 '' 7 -- lsp-set-type wire7 localnet")
+    site.nbctl("lsp-set-addresses wire7 unknown -- lsp-set-options wire7 network_name=outside")
+    site.nbctl(
+        "lrp-add r1 r1-tagged 0a:00:00:00:07:01 172.18.0.10/24 -- lsp-add-router-port tagged tagged-r1 r1-tagged"
+    )
+    site.set("ovn-uplink-probe=outside:172.18.0.1", "gw1", "gw2")
+    site.net.wait(6)
+    assert site.holder() == "gw1"
+    assert "does not answer" not in site.log("gw1")
+
+    site.net.must("gw1", "ovs-vsctl set Port eth1 trunks=0,8")
+    assert site.lost(5, None, Path("far", "172.16.0.1"))[0] <= MOVE_S
+    assert site.holder() == "gw2"
+
+
+@pytest.mark.parametrize(
+    ("value", "complaint"),
+    [
+        ("172.16.0.1", "is not a physical network, a colon and a unicast IP address"),
+        ("outside:224.0.0.1", "is not a physical network, a colon and a unicast IP address"),
+        ("inside:172.16.0.1", "names a physical network that is not in ovn-bridge-mappings"),
+        (",".join(f"outside:172.16.0.{number}" for number in range(1, 19)), "those from 'outside:172.16.0.17' on"),
+    ],
+    ids=["no network", "multicast", "unknown network", "too many"],
+)
+def test_wrong_entry_is_reported(value, complaint):
+    site = Site()
+    site.set(f"ovn-uplink-probe={value}", "gw1")
+    site.net.wait(1)
+    assert complaint in site.net.must("c1", "pyovn problems")
+    assert site.holder() == "gw1"

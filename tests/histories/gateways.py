@@ -1,0 +1,177 @@
+"""Histories of three gateways under link faults, power cuts, restarts, drains and a lost database.
+
+Each history runs in two labs: without the settings that let gateways yield, and with them. The invariants:
+
+- A path that works without the settings works with them, and loses only the brief time of the moves meanwhile.
+- If one gateway has failed uplinks and nothing else is wrong, every path works.
+- The ports do not keep moving, and in the end they are back on the preferred gateways.
+"""
+
+import sys
+from dataclasses import dataclass, field
+from functools import partial
+from random import Random
+
+from tests.controller.gateway.site import (
+    CARDS,
+    DRAIN,
+    FAILOVER,
+    HAIRPIN,
+    INBOUND,
+    OUT,
+    SECOND_INBOUND,
+    SECOND_OUT,
+    Site,
+)
+from tests.histories.seeds import Broken, Histories
+
+GATEWAYS = ("gw1", "gw2", "gw3")
+PATHS = (OUT, INBOUND, HAIRPIN, SECOND_OUT, SECOND_INBOUND)
+PORTS = ("cr-r1-outside", "cr-r2-pub")
+NEXT_HOPS = {"outside": "172.16.0.1", "second": "172.17.0.1"}
+PROBES = "ovn-uplink-probe=" + ",".join(f"{network}:{address}" for network, address in NEXT_HOPS.items())
+STEPS = 14
+STEP_S = 9
+BRIEF_S = 5.0
+"""The loss that the settings may add in one step: the time in which a failure of the successor is noticed."""
+STABLE_S = 40
+
+
+def draw(random):
+    steps = []
+    for _ in range(STEPS):
+        gateway = random.choice(GATEWAYS)
+        network = random.choice(list(CARDS))
+        choices = {
+            ("carrier", gateway, network): 5,
+            ("silence", gateway, network): 3,
+            ("blip", gateway, network): 1,
+            ("next hop", network): 1,
+            ("power", gateway): 3,
+            ("restart", gateway, "ovn-controller"): 2,
+            ("restart", gateway, "ovs-vswitchd"): 1,
+            ("drain", gateway): 4,
+            ("database",): 1,
+            ("repair",): 2,
+            ("wait",): 2,
+        }
+        steps.append(list(random.choices(list(choices), list(choices.values()))[0]))
+    return steps
+
+
+@dataclass
+class Cloud:
+    """One lab, and the faults that it has now. Most steps begin a fault, or end it if it exists."""
+
+    site: Site
+    has_settings: bool
+    faults: set = field(default_factory=set)
+
+    def take(self, step):
+        net = self.site.net
+        match step:
+            case ["repair"]:
+                self.repair()
+            case ["wait"]:
+                pass
+            case [kind, gateway, *_] if kind != "power" and ("power", gateway) in self.faults:
+                pass
+            case ["blip", gateway, network]:
+                if ("carrier", gateway, network) not in self.faults:
+                    self.site.link("down", gateway, network=network)
+                    net.wait(0.2)
+                    self.site.link("up", gateway, network=network)
+            case ["restart", gateway, daemon]:
+                net.stop(gateway, daemon)
+                net.wait(1)
+                net.start(gateway, daemon)
+            case _:
+                self._toggle(tuple(step))
+
+    def repair(self):
+        for fault in sorted(self.faults, key=lambda fault: (fault[0] != "power", fault)):
+            self._toggle(fault)
+
+    def _toggle(self, fault):
+        self.faults ^= {fault}
+        self._apply(fault, begins=fault in self.faults)
+
+    def _apply(self, fault, *, begins):
+        site = self.site
+        match fault:
+            case ["carrier", gateway, network]:
+                site.link("down" if begins else "up", gateway, network=network)
+            case ["silence", gateway, network]:
+                (site.silence if begins else site.unsilence)(gateway, network)
+            case ["next hop", network]:
+                site.net.cable(network, "down" if begins else "up")
+            case ["power", gateway] if begins:
+                site.net.stop(gateway)
+            case ["power", gateway]:
+                site.net.start(gateway)
+                for lasting in sorted(self.faults):
+                    if lasting[0] in ("carrier", "silence") and lasting[1] == gateway:
+                        self._apply(lasting, begins=True)
+            case ["drain", gateway] if self.has_settings:
+                site.set(DRAIN if begins else DRAIN.replace("true", "false"), gateway)
+            case ["database"]:
+                site.net.cable(site.central, "down" if begins else "up")
+
+
+def build(seed, *, has_settings):
+    random = Random(seed)
+    settings = (FAILOVER, PROBES) if has_settings else ()
+    site = Site(*settings, hosts=("c1", "c2", *GATEWAYS), far="c2", db1="c2")
+    site.add_second_router(*random.sample(GATEWAYS, random.choice((2, 3))))
+    site.pings_a_second = 2
+    return Cloud(site, has_settings)
+
+
+def has_only_one_failed_gateway(faults):
+    return all(fault[0] in ("carrier", "silence") for fault in faults) and len({fault[1] for fault in faults}) <= 1
+
+
+def play(seed, steps):
+    plain = build(seed, has_settings=False)
+    yielding = build(seed, has_settings=True)
+    preferred = [plain.site.holder(port) for port in PORTS]
+
+    for number, step in enumerate(steps):
+        seconds = STABLE_S if step == ["wait"] else STEP_S
+        during = [cloud.site.lost(seconds, partial(cloud.take, step), *PATHS) for cloud in (plain, yielding)]
+        after = [cloud.site.lost(1, None, *PATHS) for cloud in (plain, yielding)]
+        place = f"step {number}, with the faults {sorted(plain.faults)}"
+        for path, without, with_settings in zip(PATHS, *after):
+            if with_settings == 1 and without < 1:
+                raise Broken("a working path fails", path, place)
+            if with_settings == 1 and has_only_one_failed_gateway(plain.faults):
+                raise Broken("a standby is not used", path, place)
+        for path, without, with_settings in zip(PATHS, *during):
+            if with_settings > without + BRIEF_S:
+                raise Broken("a move takes too long", path, without, with_settings, place)
+
+    _check_rest(yielding)
+    yielding.repair()
+    yielding.site.net.wait(STABLE_S + 10)
+    holders = [yielding.site.holder(port) for port in PORTS]
+    if holders != preferred:
+        raise Broken("the ports do not return", holders, preferred)
+
+
+def _check_rest(cloud):
+    running = [gateway for gateway in GATEWAYS if ("power", gateway) not in cloud.faults]
+
+    def changes():
+        return sum(cloud.site.log(gateway).count("|binding|") for gateway in running)
+
+    cloud.site.net.wait(150)
+    before = changes()
+    cloud.site.net.wait(STABLE_S)
+    if changes() != before:
+        raise Broken("the ports keep moving", sorted(cloud.faults))
+
+
+HISTORIES = Histories("tests.histories.gateways", draw, play)
+
+if __name__ == "__main__":
+    sys.exit(HISTORIES.main())
