@@ -30,7 +30,7 @@ LAYERS = (
     ("diagnostics.engine.trace", "diagnostics.engine.reach"),
     ("diagnostics.engine.twin", "diagnostics.engine.comparison"),
     ("diagnostics.engine.undecided",), ("diagnostics.engine.explain",),
-    ("diagnostics.tools.picture",), ("diagnostics.tools.policy", "diagnostics.tools.probe"),
+    ("diagnostics.tools.picture", "diagnostics.tools.traffic"), ("diagnostics.tools.policy", "diagnostics.tools.probe"),
     ("diagnostics.tools.repair",), ("diagnostics.tools.across_zones",), ("diagnostics.tools.problems",),
     ("diagnostics.tools.map", "diagnostics.tools.observe", "diagnostics.tools.doctor", "diagnostics.tools.history"),
     ("cli", "diagnostics.tools.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"),

@@ -22,8 +22,9 @@ OPTIONS
   --listen=ADDRESS    the address to listen on (default: {LOOPBACK})
   --port=PORT         the TCP port to listen on (default: {PORT})
   --name=NAME         a host name by which Prometheus asks for this machine; can be given several times
+  --traffic           also count the traffic of each port, floating IP, load balancer and ACL on this host
   --nb=REMOTE         also report the progress of all hosts, with this northbound database
-  --sb=REMOTE         the southbound database for that (default: this machine's)
+  --sb=REMOTE         the southbound database (default: that of ovn-controller, or this machine's)
   -p, --private-key=FILE, -c, --certificate=FILE, -C, --ca-cert=FILE
                       the TLS files (default: those of ovn-controller)
   --alert-rules       print example alert rules for Prometheus
@@ -33,6 +34,7 @@ OF_THE_NODE = {"nb": "", "sb": "", **dict(zip(TLS_OPTIONS, "pcC"))}
 OPTIONS = (
     *(Option(name, "required") for name in ("listen", "port", "name")),
     *(Option(name, "required", short=short) for name, short in OF_THE_NODE.items()),
+    Option("traffic"),
     Option("alert-rules"),
     Option("help", short="h"),
 )

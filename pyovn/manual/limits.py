@@ -84,8 +84,8 @@ _PARTS = (
     Heading("DATABASES, FILES AND ARCHIVES"),
     Entry(
         "Finding the databases",
-        "`metrics`, `observe` and `undo` do not search the places of Kolla-Ansible, ovn-kubernetes and MicroOVN. No "
-        "command does if `OVN_RUNDIR` is set.",
+        "`metrics`, `observe`, `traffic` and `undo` do not search the places of Kolla-Ansible, ovn-kubernetes and "
+        "MicroOVN. No command does if `OVN_RUNDIR` is set.",
     ),
     Entry("Isolated servers", "A server that is cut off from its cluster is refused, because its data may be old."),
     Entry(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib
 from collections.abc import Iterator, Mapping
 
-from pyovn.cli import detrace, doctor, inspection, metrics, observe, ovn_debug, ovsdb_tool, trace
+from pyovn.cli import detrace, doctor, inspection, metrics, observe, ovn_debug, ovsdb_tool, trace, traffic
 from pyovn.cli.containers import ovs_docker, plugin
 from pyovn.cli.ctl.grammar import global_options
 from pyovn.cli.ctl.program import Program as CtlProgram
@@ -97,7 +97,7 @@ CTL = ("nbctl", "sbctl", "icnbctl", "icsbctl", "vsctl", "vtepctl")
 
 _PYOVN_PAGES = (
     "See pyovn-why(1), pyovn-check(1), pyovn-problems(1), pyovn-preview(1), pyovn-doctor(1), pyovn-observe(1), "
-    "pyovn-metrics(1), pyovn-replace(1) and pyovn-restore(1)."
+    "pyovn-traffic(1), pyovn-metrics(1), pyovn-replace(1) and pyovn-restore(1)."
 )
 _JSON = Paragraph("pyovn-json(7) describes the output of `--json`.")
 _CHECK = Paragraph("See pyovn-why(1), and pyovn-json(7) for the output of `--json`.")
@@ -143,6 +143,7 @@ def pages() -> Iterator[Page]:
     yield Page(
         "pyovn-observe", 1, "prints a host's drops and new connections as they happen", (Example(observe.USAGE),)
     )
+    yield Page("pyovn-traffic", 1, "prints a host's traffic counters", (Example(traffic.USAGE),))
     yield Page(
         "pyovn-metrics",
         1,

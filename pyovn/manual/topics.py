@@ -11,8 +11,8 @@ _PROGRAMS = """
     ovn-northd ovn-central ovn-controller ovn-ic ovn-controller-vtep ovs-vswitchd ovs-monitor-ipsec ovsdb-server
     ovn-nbctl ovn-sbctl ovn-ic-nbctl ovn-ic-sbctl ovs-vsctl vtep-ctl ovsdb-tool ovsdb-client ovs-appctl ovn-appctl
     ovn-trace ovs-ofctl pyovn pyovn-why pyovn-problems pyovn-preview pyovn-doctor pyovn-replace pyovn-restore
-    pyovn-observe pyovn-metrics pyovn-check pyovn-outside ovn-ctl ovn-cni ovs-docker ovs-dpctl ovs-tcpdump ovs-pki
-    ovn-detrace ovn-debug ovs-ctl
+    pyovn-observe pyovn-traffic pyovn-metrics pyovn-check pyovn-outside ovn-ctl ovn-cni ovs-docker ovs-dpctl
+    ovs-tcpdump ovs-pki ovn-detrace ovn-debug ovs-ctl
 """
 MODULES = {
     **dict.fromkeys(_PROGRAMS.split(), "programs"),

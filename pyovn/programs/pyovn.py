@@ -62,6 +62,10 @@ COMMANDS = {
         "move this gateway's routers to its standbys, for maintenance",
     ),
     "undrain": ("pyovn.programs.subcommands.drain:undrain", "take this gateway back into service"),
+    "traffic": (
+        "pyovn.programs.subcommands.traffic:main",
+        "print this host's traffic for each port, floating IP, load balancer and ACL",
+    ),
     "undo": (
         "pyovn.programs.subcommands.undo:main",
         "list the latest transactions of the northbound database, and revert some of them",

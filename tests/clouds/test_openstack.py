@@ -8,6 +8,7 @@ import socket
 import time
 import uuid
 import xmlrpc.client
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
@@ -18,13 +19,16 @@ from tests.clouds.openstack import services
 from tests.clouds.openstack.api import address_in
 from tests.clouds.openstack.cloud import LAB, MTU, SHOP, OpenStack
 from tests.clouds.openstack.services import DNS_SERVER, DNS_SERVER6
+from tests.clouds.ovn import CENTRAL
 from tests.clouds.site import UPLINK, WORLD, WORLD6
+from tests.diagnostics.traffic import network as traffic
 from tests.integration.traffic import inside
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.skipif(not services.is_installed(), reason="needs tests/clouds/openstack/install.sh")
 
 FULL_PING = MTU - 28
+RULE_KEY = "neutron:security_group_rule_id"
 
 
 @pytest.fixture(scope="module")
@@ -166,6 +170,48 @@ def test_open_connection_ends_with_the_last_rule_that_allows_it(site, cloud, sho
             rule.delete()
             cloud.central.sync()
             assert bool(probes.ask(connection)) is is_answered
+
+
+def test_traffic_is_counted_under_neutrons_names(site, cloud, shop):
+    group = cloud.group("counted")
+    rules = [cloud.allow(group, "icmp"), cloud.allow(group, "ipv6-icmp", ethertype="IPv6")]
+    unused = cloud.allow(group, "tcp", 7)
+    instance = cloud.boot("counted", shop.front, cloud.hosts[2], (group,))
+    instance.neutron.set(name="counted-port")
+    public = cloud.floating_ip(instance.port).address
+    for address in (public, instance.ip6):
+        eventually(lambda address=address: site.outside.succeeds(f"ping -c 1 -W 1 {address}"))
+    for host in cloud.hosts:
+        host.start("metrics", f"OVN_NB_DB=tcp:{CENTRAL}:6641 pyovn metrics --traffic --port=8643")
+
+    def scrape():
+        texts = [host.run("curl -s http://127.0.0.1:8643/metrics").stdout for host in cloud.hosts]
+        return all("ovn_traffic_omitted_series" in text for text in texts) and traffic.parse("".join(texts))
+
+    def is_exact(address, expected):
+        """Neighbor discovery can add to a port's counters, so the caller may need another attempt."""
+        before = eventually(scrape)
+        site.outside.sh(traffic.ping(address))
+        time.sleep(1)
+        return traffic.increases(before, eventually(scrape), expected) == expected
+
+    for address, rule in zip((public, instance.ip6), rules):
+        acl = cloud.central.nbctl(f"--bare --columns=_uuid find ACL 'external_ids:\"{RULE_KEY}\"={rule.id}'")[:8]
+        subjects = ["port name=counted-port", "gateway_port router_name=shop"]
+        subjects += [f"floating_ip address={public}"] if address == public else []
+        expected = traffic.pinged(address, *subjects)
+        expected |= {f"acl_packets acl={acl}": traffic.PINGS, f"acl_connections acl={acl}": 1}
+        eventually(partial(is_exact, address, expected))
+
+    samples = eventually(scrape)
+    for query in ("port_bytes name=counted-port", "floating_ip_bytes name=counted-port", "gateway_port_bytes"):
+        assert SHOP in {sample.labels.get("tenant") for sample in traffic.select(samples, query)}, query
+    acls = traffic.select(samples, "acl_packets")
+    assert [sample.value for sample in acls if sample.labels.get("owner") == f"rule {unused.id}"] == [0]
+    instance.neutron.delete()
+    eventually(lambda: not traffic.select(eventually(scrape), "port_bytes name=counted-port"))
+    for host in cloud.hosts:
+        host.stop("metrics")
 
 
 def test_forged_source_address_is_dropped(site, shop):

@@ -24,6 +24,7 @@ BY_HEADING = (
     "tests/docs/test_network_guides.py",
     "tests/docs/test_cloud_guides.py",
     "tests/diagnostics/probe/test_page.py",
+    "tests/diagnostics/traffic/test_*.py",
     "tests/diagnostics/zones/test_archives.py",
     "tests/lab/test_docs.py",
     "tests/integration/test_clusters_page.py",

@@ -7,5 +7,6 @@
 - `probe/` sends real packets from a VM's port, and finds where they are lost.
 - `picture/` draws a network, and `map/` serves it to a browser.
 - `observe/` reports ovs-vswitchd's drops and new connections in terms of the logical network.
+- `traffic/` counts the packets of a host's ports, floating IPs, load balancers and ACLs.
 - `doctor/` checks a host or central node, and `monitoring/` exports its metrics.
 """

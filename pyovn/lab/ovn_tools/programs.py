@@ -30,6 +30,13 @@ def _observe(run: NodeRun) -> int:
     return observe(run)
 
 
+def _traffic(run: NodeRun) -> int:
+    """Import `pyovn traffic` on first use, because few labs need it."""
+    from pyovn.lab.ovn_tools.traffic import traffic
+
+    return traffic(run)
+
+
 def _inspect(command: Callable[..., int], run: NodeRun) -> int:
     run_ctl = partial(session.run, out=run.out, err=run.err, connect=run.connect, read_file=NodeAccess(run).read)
     return command(run.words, run.env, run.out, run.err, run_ctl)
@@ -44,6 +51,7 @@ PYOVN: dict[str, Main] = {
     "check": check, "doctor": doctor, "graph": graph, "observe": _observe,
     "preview": partial(_inspect, inspection.preview), "problems": partial(_inspect, inspection.problems), "undo": undo,
     "why": why, "drain": partial(_drain, drain.DRAIN), "undrain": partial(_drain, drain.UNDRAIN),
+    "traffic": _traffic,
 }  # fmt: skip
 """The commands of `pyovn`."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from importlib.resources import files
@@ -13,6 +13,8 @@ from ipaddress import ip_address
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.metrics import LOOPBACK, NAME, OF_THE_NODE, OPTIONS, PORT, USAGE
 from pyovn.cli.options import Options, parse_options
+from pyovn.cli.traffic import read_once, read_tables, switch_of
+from pyovn.command_io.bounded_switch import monotonic, open_switch
 from pyovn.command_io.lab_shell import is_directed_to_lab
 from pyovn.command_io.lab_system import LabSystem
 from pyovn.command_io.local_system import LocalSystem
@@ -24,8 +26,10 @@ from pyovn.core.tls_settings import TlsSettings
 from pyovn.daemons.link import Service, listen_on
 from pyovn.diagnostics.tools.doctor.node import Node, local_node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck, OutOfTime
-from pyovn.diagnostics.tools.monitoring.collectors import collect
+from pyovn.diagnostics.tools.monitoring.collectors import ReadTraffic, collect
 from pyovn.diagnostics.tools.monitoring.exporter import Exporter
+from pyovn.diagnostics.tools.traffic.series import Entry
+from pyovn.programs.subcommands.metrics_traffic import READ_LIMIT_S, TrafficWatch
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.tls import Tls
@@ -50,18 +54,27 @@ def main(words: Sequence[str]) -> int:
         elif "name" in options:
             raise OptionError("--name needs --listen or --port")
         else:
-            sys.stdout.write(_collect(options))
+            sys.stdout.write(_collect(options, _read_traffic if "traffic" in options else None))
     except (OptionError, CannotCheck) as error:
         sys.stderr.write(f"{NAME}: {printable(str(error))}\n")
         return 1
     return 0
 
 
-def _collect(options: Options) -> str:
+def _node(options: Options, prepare: Callable[[Node], None] | None = None) -> Node:
     given = {name: options.last(name, "") for name in OF_THE_NODE if name in options}
     system = LabSystem if is_directed_to_lab() else LocalSystem
+    return local_node(system(TIMEOUT_S, LIMIT_S), os.environ, given, prepare)
+
+
+def _read_traffic(node: Node) -> list[Entry]:
+    tables, _ = read_tables(node)
+    return read_once(partial(open_switch, READ_LIMIT_S), switch_of(node, os.environ), tables, monotonic)
+
+
+def _collect(options: Options, read_traffic: ReadTraffic | None) -> str:
     try:
-        return collect(local_node(system(TIMEOUT_S, LIMIT_S), os.environ, given, _find_hung_daemons))
+        return collect(_node(options, _find_hung_daemons), read_traffic)
     except OutOfTime:
         raise CannotCheck(f"the daemons took more than {LIMIT_S} s to answer") from None
 
@@ -77,14 +90,17 @@ def _find_hung_daemons(node: Node) -> None:
             threads.submit(request)
 
 
-def _collect_in_fork(loop: Loop, options: Options) -> Later:
+def _collect_in_fork(loop: Loop, options: Options, watch: TrafficWatch | None) -> Later:
     """Collect the metrics in a forked process.
 
     Threads and connections that wait for a hung daemon end with that process, so they cannot pile up in the metrics
-    server.
+    server. The traffic is read before that, because its totals must outlast the fork.
     """
+    if watch is not None:
+        watch.read()
+    read_traffic = (lambda node: watch.entries()) if watch else None
     try:
-        return Forked(loop, "pyovn-metrics", partial(_collect, options)).later
+        return Forked(loop, "pyovn-metrics", partial(_collect, options, read_traffic)).later
     except OSError as error:
         return Later(done=True, problem=str(error.strerror))
 
@@ -92,7 +108,8 @@ def _collect_in_fork(loop: Loop, options: Options) -> Later:
 def _serve(options: Options) -> None:
     loop = Loop()
     network = Network(loop, "", Tls(TlsSettings()))
-    service = Service(network, Exporter(partial(_collect_in_fork, loop, options), options.all("name")))
+    watch = TrafficWatch(loop, partial(_node, options)) if "traffic" in options else None
+    service = Service(network, Exporter(partial(_collect_in_fork, loop, options, watch), options.all("name")))
     address = options.last("listen", LOOPBACK)
     port = options.last("port", PORT)
     try:
@@ -105,8 +122,13 @@ def _serve(options: Options) -> None:
         listener = listen_on(network, f"ptcp:{port}:{f'[{address}]' if ':' in address else address}", service.accept)
     except RemoteError as error:
         raise OptionError(f"cannot listen on port {port} of {address}: {error}") from None
-    loop.add(service)
     loop.catch_signals()
+    if watch is not None:
+        # Begin to count before the first scrape is answered, unless a database is slow.
+        loop.run(until=watch.is_ready, timeout_s=LIMIT_S)
+        watch.read()
+    loop.add(service)
     sys.stdout.write(f"http://{format_address(address, listener.port)}/metrics\n")
     sys.stdout.flush()
-    loop.run()
+    if loop.stopped_by is None:
+        loop.run()

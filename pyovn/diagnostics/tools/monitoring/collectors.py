@@ -31,11 +31,14 @@ from pyovn.diagnostics.tools.map.metrics import (
     host_progress,
     traffic,
 )
+from pyovn.diagnostics.tools.monitoring.traffic import traffic_metrics
+from pyovn.diagnostics.tools.traffic.series import Entry
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import SwitchSettings
 
 Collector = Callable[[Node], Iterator[Metric]]
+ReadTraffic = Callable[[Node], list[Entry]]
 
 _DATAPATH = re.compile(r"^(\S+):\n\s+lookups: hit:(\d+) missed:(\d+) lost:(\d+)\n\s+flows: (\d+)", re.M)
 _OF_A_DATAPATH = (
@@ -341,7 +344,14 @@ def progress(node: Node) -> Iterator[Metric]:
         yield from host_progress({row.name: (row.nb_cfg, row.nb_cfg_timestamp) for row in rows if row.name in local})
 
 
-def _collectors(node: Node) -> Iterator[Collector]:
+def _traffic_collector(read_traffic: ReadTraffic) -> Collector:
+    def logical_traffic(node: Node) -> Iterator[Metric]:
+        return traffic_metrics(read_traffic(node))
+
+    return logical_traffic
+
+
+def _collectors(node: Node, read_traffic: ReadTraffic | None) -> Iterator[Collector]:
     yield from (daemons, databases, disk_space, certificates)
     if node.servers or node.has_relay:
         yield from (clusters, replication)
@@ -358,10 +368,12 @@ def _collectors(node: Node) -> Iterator[Collector]:
                 yield gateway
     if node.is_central:
         yield from (progress, route_bfd)
+    if node.is_host and read_traffic:
+        yield _traffic_collector(read_traffic)
 
 
-def collect(node: Node) -> str:
-    """All metrics as text, with a comment for each failed collector.
+def collect(node: Node, read_traffic: ReadTraffic | None = None) -> str:
+    """All metrics as text, with a comment for each failed collector. `read_traffic` adds a host's traffic counters.
 
     Raises `CannotCheck` if the machine runs neither Open vSwitch nor a database server of OVN.
     """
@@ -369,7 +381,7 @@ def collect(node: Node) -> str:
         raise CannotCheck("found neither a switch nor a northbound database; are the daemons started?")
     texts = []
     outcomes = []
-    for collector in list(_collectors(node)):
+    for collector in list(_collectors(node, read_traffic)):
         try:
             text = exposition(collector(node))
             has_succeeded = True

@@ -1,0 +1,163 @@
+"""Reads the counters of the flows that matter from the switch.
+
+Most flows of a bridge count nothing of interest, so it is never dumped. The few tables of the ports are read whole, and
+tell which datapaths are local. The counted logical flows of these datapaths are then requested by their cookies, for
+which every switch has an index. That needs no table numbers, which change with each release of OVN.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any, NamedTuple, Protocol
+
+from pyovn.diagnostics.model.network.errors import CannotCheck
+from pyovn.diagnostics.tools.traffic.attribution import Attribution, FlowOrigin
+from pyovn.diagnostics.tools.traffic.ports import METADATA
+from pyovn.diagnostics.tools.traffic.series import Amount, Count, Kind, Series, Vip, subject_of
+from pyovn.logical.tables import Table
+from pyovn.openflow.action import Actions, Ct, Group, Nat
+from pyovn.openflow.match import Match
+from pyovn.openflow.message import (
+    FlowStats,
+    FlowStatsRequest,
+    GroupDescRequest,
+    GroupStats,
+    GroupStatsRequest,
+    Message,
+)
+from pyovn.openflow.wire.layout import ONES64
+from pyovn.packet.address_list import canonical_ip, join_port
+
+_MULTICAST_BIT = 1 << 40
+_UNICAST = Match.of({"eth_dst": (0, _MULTICAST_BIT)})
+_PORT_SECURITY = (Table.CHECK_IN_PORT_SECURITY, Table.CHECK_IN_PORT_SECURITY_ND, Table.CHECK_OUT_PORT_SECURITY)
+
+
+class Switch(Protocol):
+    """A session with the integration bridge. Its methods raise `CannotCheck`."""
+
+    def ask(self, requests: Sequence[Message]) -> list[list[Any]]:
+        """Send requests, and return the parts of each reply."""
+
+    def catch_up(self) -> None:
+        """Wait until the switch has reported the flows that it has deleted so far."""
+
+
+class FlowKey(NamedTuple):
+    """The place of a flow in the switch. Its successor has the same."""
+
+    table: int
+    priority: int
+    match: Match
+
+
+class BucketKey(NamedTuple):
+    group: int
+    position: int
+    backend: str
+
+
+class Sample(NamedTuple):
+    """The counters of one flow, or of one bucket of a group."""
+
+    key: FlowKey | BucketKey
+    age_s: float
+    amount: Amount
+    series: tuple[Series, ...]
+
+
+class Reading(NamedTuple):
+    """All samples, which were taken between two times."""
+
+    samples: list[Sample]
+    began: float
+    ended: float
+
+
+def read(switch: Switch, attribution: Attribution, clock: Callable[[], float]) -> Reading:
+    began = clock()
+    ports = attribution.ports
+    requests = [
+        FlowStatsRequest(table=Table.PHYSICAL_TO_LOGICAL),
+        FlowStatsRequest(table=Table.LOGICAL_TO_PHYSICAL),
+        FlowStatsRequest(table=Table.INGRESS, match=_UNICAST),
+        *(FlowStatsRequest(table=table) for table in _PORT_SECURITY),
+    ]
+    inputs, outputs, admissions, *checks = map(_flows_in, switch.ask(requests))
+    samples = [_sample(flow, ports.of_input(flow)) for flow in inputs]
+    if any(sample.series for sample in samples) and not any(map(ports.is_output, outputs)):
+        raise CannotCheck("ovn-controller uses other OpenFlow tables than the releases from 24.03 to 26.03")
+    samples += [_sample(flow, ports.of_output(flow)) for flow in outputs]
+    samples += [_sample(flow, ports.of_admission(flow)) for flow in admissions]
+    samples += [_sample(flow, ports.of_port_security(flow)) for flows in checks for flow in flows]
+
+    wanted = set[int]()
+    for datapath_key in {flow.match.at(METADATA.slot) for flow in outputs}:
+        wanted.update(origin.cookie for origin in attribution.counted_on(datapath_key))
+    replies = switch.ask([FlowStatsRequest(cookie=cookie, cookie_mask=ONES64) for cookie in sorted(wanted)])
+    vips_by_group: dict[int, set[Vip]] = defaultdict(set)
+    seen = {sample.key for sample in samples}
+    for reply in replies:
+        for flow in _flows_in(reply):
+            counted = attribution.counted_on(flow.match.at(METADATA.slot))
+            sample = _sample(flow, counted.get(FlowOrigin(flow.cookie, flow.priority), ()))
+            # A flow that is replaced during the reading can be returned for both cookies.
+            if sample.key not in seen:
+                seen.add(sample.key)
+                samples.append(sample)
+            for group in _groups_in(flow.actions):
+                vips_by_group[group].update(_vips_of(sample))
+
+    if vips_by_group:
+        samples += _buckets(switch, vips_by_group, lambda: clock() - began)
+    return Reading(samples, began, clock())
+
+
+def _flows_in(parts: Iterable[Any]) -> list[FlowStats]:
+    return [flow for part in parts for flow in part.flows]
+
+
+def _age_of(stats: FlowStats | GroupStats) -> float:
+    return stats.duration_s + stats.duration_ns / 1e9
+
+
+def _sample(flow: FlowStats, series: tuple[Series, ...]) -> Sample:
+    key = FlowKey(flow.table, flow.priority, flow.match)
+    return Sample(key, _age_of(flow), Amount(flow.packets, flow.bytes), series)
+
+
+def _groups_in(actions: Actions) -> list[int]:
+    return [action.group_id for action in actions if isinstance(action, Group)]
+
+
+def _vips_of(sample: Sample) -> list[Vip]:
+    return [owner for series in sample.series for owner in series.subject.owners if isinstance(owner, Vip)]
+
+
+def _buckets(switch: Switch, vips_by_group: dict[int, set[Vip]], elapsed_s: Callable[[], float]) -> Iterator[Sample]:
+    """The samples of the backends."""
+    description_parts, statistics_parts = switch.ask([GroupDescRequest(), GroupStatsRequest()])
+    reading_s = elapsed_s()
+    buckets = {group.group_id: group.buckets for part in description_parts for group in part.groups}
+    statistics = [group for part in statistics_parts for group in part.groups]
+    for group in statistics:
+        vips = vips_by_group.get(group.group_id)
+        # The number of a group that is newer than the reading may have meant another group when the flows were read.
+        if not vips or _age_of(group) < reading_s:
+            continue
+        for position, (bucket, counts) in enumerate(zip(buckets.get(group.group_id, ()), group.buckets)):
+            if backend := _backend_of(bucket.actions):
+                subject = subject_of(Kind.BACKEND, (vip._replace(backend=backend) for vip in vips))
+                series = Series(subject, Count.CONNECTIONS)
+                yield Sample(BucketKey(group.group_id, position, backend), _age_of(group), Amount(*counts), (series,))
+
+
+def _backend_of(actions: Actions) -> str:
+    """The address to which a bucket translates; empty if it has none."""
+    for action in actions:
+        if isinstance(action, Ct):
+            for inner in action.actions:
+                if isinstance(inner, Nat) and inner.address:
+                    return join_port(canonical_ip(inner.address), inner.port)
+    return ""
