@@ -6,10 +6,12 @@ directory, with upstream's. It needs root.
 Each router has a switch with ten ports on other hosts, a port group with four ACLs, SNAT, two floating IPs, and a load
 balancer with three backends. An ACL changes before each scrape, so the exporter cannot keep its indexes.
 
-The gateway is measured twice: idle, and while every floating IP gets a packet each second, so that the switch has many
-megaflows. CPU time is given as the share of a core at one scrape in 15 seconds. The switch's is the difference to an
-equally long time without scrapes, and the exporter's includes its other metrics. The delay is that of packets whose TTL
-expires, because these wait for the main loops of ovs-vswitchd and ovn-controller.
+The gateway is measured twice, because our switch updates its counters in another way when it has many megaflows. While
+it is quiet, 25 floating IPs get a packet each second. While it is busy, all do.
+
+CPU time is given as the share of a core at one scrape in 15 seconds. The switch's is the difference to an equally long
+time without scrapes, and the exporter's includes its other metrics. The delay is that of packets whose TTL expires,
+because these wait for the main loops of ovs-vswitchd and ovn-controller.
 """
 
 from __future__ import annotations
@@ -41,6 +43,8 @@ router:
   r: {switches: [web], outside: 172.16.0.10/16}
 """
 PORTS = 10
+FEW_ADDRESSES = 25
+WARM_UP_S = 10
 INTERVAL_S = 15
 STEP_S = 3
 """The time between two scrapes of the benchmark."""
@@ -136,13 +140,14 @@ class Gateway:
         """The CPU time of the switch and of the exporter for each step, and the sorted delays of packets."""
         switch, exporter = self.cpu_s(self.switch), self.cpu_s(self.exporter)
         began = time.monotonic()
-        self.start("vm1", f"{sys.executable} -uc {quote(TIME_SLOW_PATH)} {steps * STEP_S}", "/run/delays")
+        delays = f"/run/delays-{began}"
+        self.start("vm1", f"{sys.executable} -uc {quote(TIME_SLOW_PATH)} {steps * STEP_S}", delays)
         for step in range(1, steps + 1):
             self.net.must(HOST, f"ovn-nbctl set ACL changing external_ids:time={time.time()}")
             assert not scrapes or SUCCESS in self.net.must(HOST, SCRAPE)
             time.sleep(max(began + step * STEP_S - time.monotonic(), 0))
         switch, exporter = self.cpu_s(self.switch) - switch, self.cpu_s(self.exporter) - exporter
-        return switch / steps, exporter / steps, sorted(map(float, self.net.must(HOST, "cat /run/delays").split()))
+        return switch / steps, exporter / steps, sorted(map(float, self.net.must(HOST, f"cat {delays}").split()))
 
     def costs(self, title: str, scrapes: int) -> dict[str, float]:
         switch_alone, _, usual = self.period(scrapes, scrapes=False)
@@ -166,13 +171,11 @@ def measure(routers: int, scrapes: int, *, uses_own: bool) -> dict[str, float]:
         "OpenFlow flows": int(net.must(HOST, "ovs-ofctl dump-aggregate br-int").rpartition("=")[2]),
         "series": len(re.findall(r"^ovn_(port|gateway|floating|vip|backend|acl)_", net.must(HOST, SCRAPE), re.M)),
     }
-    figures |= gateway.costs("idle", scrapes)
-
-    warm_up_s = 15
-    arguments = f"{2 * warm_up_s + 2 * scrapes * STEP_S} {' '.join(gateway.floating_ips)}"
-    gateway.start("outside", f"{sys.executable} -c {quote(SEND_TO_ALL)} {arguments}", "/dev/null")
-    time.sleep(warm_up_s)
-    figures |= gateway.costs("busy", scrapes)
+    for title, addresses in (("quiet", gateway.floating_ips[:FEW_ADDRESSES]), ("busy", gateway.floating_ips)):
+        arguments = f"{WARM_UP_S + (2 * scrapes + 1) * STEP_S} {' '.join(addresses)}"
+        gateway.start("outside", f"{sys.executable} -c {quote(SEND_TO_ALL)} {arguments}", "/dev/null")
+        time.sleep(WARM_UP_S)
+        figures |= gateway.costs(title, scrapes)
     status = net.must(HOST, f"cat /proc/{gateway.exporter}/status")
     return figures | {"exporter, MB": int(re.findall(r"VmRSS:\s+(\d+)", status)[0]) / 1024}
 
