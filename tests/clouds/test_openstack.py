@@ -208,6 +208,7 @@ def test_traffic_is_counted_under_neutrons_names(site, cloud, shop):
         assert SHOP in {sample.labels.get("tenant") for sample in traffic.select(samples, query)}, query
     acls = traffic.select(samples, "acl_packets")
     assert [sample.value for sample in acls if sample.labels.get("owner") == f"rule {unused.id}"] == [0]
+    instance.host.vsctl(f"del-port {instance.tap}")
     instance.neutron.delete()
     eventually(lambda: not traffic.select(eventually(scrape), "port_bytes name=counted-port"))
     for host in cloud.hosts:

@@ -170,6 +170,16 @@ def test_port_and_its_floating_ip_have_the_clouds_names(cloud, ids, name, tenant
         assert {(each.labels["name"], each.labels["tenant"]) for each in select(samples, query)} == {(name, tenant)}
 
 
+def test_gateway_port_has_a_tenant_only_if_the_routers_interfaces_agree(cloud):
+    def tenants_with(web, db):
+        for port, project in (("web-r1", web), ("db-r1", db)):
+            cloud.nbctl(f"set Logical_Switch_Port {port} 'external_ids:\"neutron:project_id\"={project}'")
+        return {sample.labels.get("tenant") for sample in select(cloud.scrape(), "gateway_port_bytes")}
+
+    assert tenants_with("shop", "shop") == {"shop"}
+    assert tenants_with("shop", "lab") == {None}
+
+
 @pytest.mark.parametrize(
     ("deletion", "query"),
     [

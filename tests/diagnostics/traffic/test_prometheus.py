@@ -31,8 +31,8 @@ router:
 ROWS = """
 set Logical_Switch_Port vm1 'external_ids:"neutron:project_id"=shop' 'external_ids:"neutron:port_name"=www'
 set Logical_Switch_Port vm2 'external_ids:"neutron:project_id"=lab'
-set Logical_Router_Port r1-shop 'external_ids:"neutron:project_id"=shop'
-set Logical_Router_Port r2-lab 'external_ids:"neutron:project_id"=lab'
+set Logical_Switch_Port shop-r1 'external_ids:"neutron:project_id"=shop'
+set Logical_Switch_Port lab-r2 'external_ids:"neutron:project_id"=lab'
 lr-nat-add r1 dnat_and_snat 172.16.0.20 10.0.1.2
 lsp-set-port-security vm1 "$(ovn-nbctl lsp-get-addresses vm1)"
 lb-add web 10.0.9.9:80 10.0.1.2:80 -- ls-lb-add shop web

@@ -116,12 +116,12 @@ class Ports:
         return {"port": owner.name, "name": readable_name(port), "tenant": tenant_of(port)}
 
     def gateway_labels(self, owner: Port) -> Labels | None:
-        """A router has no tenant of its own, so it gets that of its other ports, if they agree."""
+        """A router has no tenant of its own, so it gets that of its interfaces' switch ports, if they agree."""
         port = self._rows.ports.get(owner.name)
         if port is None:
             return None
         others = [row for row in self._rows.ports_on(port.datapath) if row.logical_port not in self._gateway_ports]
-        tenants = {tenant_of(row) for row in others if row.type != "chassisredirect"}
+        tenants = {tenant_of(peer) for peer in map(self._rows.peer_of, others) if peer is not None}
         tenant = tenants.pop() if len(tenants) == 1 else ""
         return {"port": owner.name, **router_labels(self._rows, port.datapath), "tenant": tenant}
 
