@@ -122,7 +122,7 @@ class Exporter:
         assert not problem, problem
         return Attribution(tables)
 
-    def _open_session(self):
+    def connect(self):
         if self._session is not None:
             try:
                 self._session.catch_up()
@@ -136,7 +136,7 @@ class Exporter:
         return self._session
 
     def scrape(self, attribution=None):
-        entries = self._meter.entries(self._open_session(), attribution or self.attribution())
+        entries = self._meter.entries(self.connect(), attribution or self.attribution())
         return parse(exposition(traffic_metrics(entries)))
 
 

@@ -222,3 +222,15 @@ def test_flow_that_is_deleted_and_added_between_two_scrapes_loses_no_packet(clou
     cloud.nbctl("lr-nat-add r1 dnat_and_snat 172.16.0.20 10.0.1.2")
     samples = cloud.send("outside", ping("172.16.0.20"))
     assert total(samples, "floating_ip_packets address=172.16.0.20 direction=in") == 2 * PINGS
+
+
+def test_backend_does_not_get_the_connections_of_the_bucket_whose_counters_it_inherits(cloud):
+    cloud.nbctl("lb-add inner 10.0.9.7:80 10.0.2.2:77,10.0.2.3:77")
+    before = cloud.send("vm1", connect("10.0.9.7:80", 3))
+    groups = cloud.net.must("node1", "ovs-ofctl -O OpenFlow15 dump-groups br-int")
+    (group,) = (line.strip() for line in groups.splitlines() if "10.0.2.2:77" in line)
+    # Our ovn-controller modifies groups in this way after a restart.
+    swapped = group.replace("2.2:77", "FIRST").replace("2.3:77", "2.2:77").replace("FIRST", "2.3:77")
+    cloud.net.must("node1", f"ovs-ofctl -O OpenFlow15 mod-group br-int '{swapped}'")
+    query = "backend_connections vip=10.0.9.7:80"
+    assert total(before, query) == 3 and select(cloud.scrape(), query) == select(before, query)

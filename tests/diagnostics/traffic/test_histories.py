@@ -15,13 +15,16 @@ import pytest
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from tests.diagnostics.traffic.network import TOPOLOGY, Exporter, connect, select, simulated, total
 
-SEEDS = range(int(os.environ.get("PYOVN_SEEDS", "8")))
+SEEDS = range(int(os.environ.get("PYOVN_SEEDS", "4")))
 STEPS = 14
 HOSTS = ("node1", "node2", "node3")
 
+pytestmark = pytest.mark.long
+
 
 class History:
-    def __init__(self, seed, stack):
+    def __init__(self, seed, stack, *, is_exact):
+        self.is_exact = is_exact
         self.random = random.Random(seed)
         self.net = net = simulated(TOPOLOGY.replace("hosts: 2", "hosts: 3"))
         self.nbctl("lrp-set-gateway-chassis r1-outside node2 20 -- lrp-set-gateway-chassis r1-outside node3 10")
@@ -62,6 +65,10 @@ class History:
             self.net.sh(machine, command)
 
     def scrape(self):
+        # Time passes while an exporter finds that its session has ended, and the guests may send packets meanwhile.
+        for exporter in self.exporters.values():
+            with suppress(CannotCheck):
+                exporter.connect()
         for host, exporter in self.exporters.items():
             with suppress(CannotCheck):
                 samples = exporter.scrape()
@@ -92,6 +99,9 @@ class History:
             self.scrape()
         self.net.start(host, daemon)
         self.net.wait(15)
+        if daemon == "ovn-controller" and self.is_exact:
+            # It may give a group other backends, whose connections are then counted only from the next scrape on.
+            self.scrape()
 
     def restart_northd(self):
         self.net.stop("node1", "ovn-northd")
@@ -138,11 +148,10 @@ def assert_none_has_fallen(before, after):
     assert {key: value for key, value in by_identity(after).items() if value < earlier.get(key, 0)} == {}
 
 
-@pytest.mark.sampled(step=4)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_sums_are_exact_if_each_change_follows_a_scrape(seed):
     with ExitStack() as stack:
-        history = History(seed, stack)
+        history = History(seed, stack, is_exact=True)
         for _ in range(STEPS):
             history.send()
             history.scrape()
@@ -151,11 +160,10 @@ def test_sums_are_exact_if_each_change_follows_a_scrape(seed):
         assert all(history.truth().values())
 
 
-@pytest.mark.sampled(step=4)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_nothing_is_counted_twice_if_scrapes_come_at_any_time(seed):
     with ExitStack() as stack:
-        history = History(seed, stack)
+        history = History(seed, stack, is_exact=False)
         for _ in range(3 * STEPS):
             history.random.choice((history.send, history.scrape, history.change))()
             truth = history.truth()

@@ -79,7 +79,7 @@ class Ledger:
         return reading.began - oldest_s > self._last_ended
 
     def _add_sample(self, sample: Sample, reading: Reading) -> None:
-        if not sample.series:
+        if not sample.series and isinstance(sample.key, FlowKey):
             # The flow counts for nothing, or its row has not yet arrived. Then a later reading adds its packets.
             return
         increase = self._increase(self._known.get(sample.key), sample, reading)
@@ -117,5 +117,5 @@ def _has_begun_at_zero(known: _Known, sample: Sample, reading: Reading) -> bool:
         return True
     if isinstance(sample.key, FlowKey):
         return known.deleted and reading.ended - sample.age_s >= known.read_at
-    # A group inherits nothing, so it only has to be newer.
+    # A modified group keeps its age along with its counters, so a group only has to be newer.
     return reading.began - sample.age_s > known.read_at - before.age_s + CLOCK_ERROR_S

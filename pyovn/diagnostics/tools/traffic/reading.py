@@ -53,9 +53,10 @@ class FlowKey(NamedTuple):
 
 
 class BucketKey(NamedTuple):
+    """The place of a bucket. If its group is modified, the successor inherits its counters."""
+
     group: int
     position: int
-    backend: str
 
 
 class Sample(NamedTuple):
@@ -136,21 +137,24 @@ def _vips_of(sample: Sample) -> list[Vip]:
 
 
 def _buckets(switch: Switch, vips_by_group: dict[int, set[Vip]], elapsed_s: Callable[[], float]) -> Iterator[Sample]:
-    """The samples of the backends."""
+    """The samples of the backends, and of the buckets for other purposes, from which a backend might inherit."""
     description_parts, statistics_parts = switch.ask([GroupDescRequest(), GroupStatsRequest()])
     reading_s = elapsed_s()
     buckets = {group.group_id: group.buckets for part in description_parts for group in part.groups}
     statistics = [group for part in statistics_parts for group in part.groups]
     for group in statistics:
-        vips = vips_by_group.get(group.group_id)
         # The number of a group that is newer than the reading may have meant another group when the flows were read.
-        if not vips or _age_of(group) < reading_s:
+        if _age_of(group) < reading_s:
             continue
+        vips = vips_by_group.get(group.group_id)
         for position, (bucket, counts) in enumerate(zip(buckets.get(group.group_id, ()), group.buckets)):
-            if backend := _backend_of(bucket.actions):
+            sample = Sample(BucketKey(group.group_id, position), _age_of(group), Amount(*counts), ())
+            backend = _backend_of(bucket.actions)
+            if not backend:
+                yield sample
+            elif vips:
                 subject = subject_of(Kind.BACKEND, (vip._replace(backend=backend) for vip in vips))
-                series = Series(subject, Count.CONNECTIONS)
-                yield Sample(BucketKey(group.group_id, position, backend), _age_of(group), Amount(*counts), (series,))
+                yield sample._replace(series=(Series(subject, Count.CONNECTIONS),))
 
 
 def _backend_of(actions: Actions) -> str:
