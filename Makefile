@@ -87,10 +87,11 @@ test-purge: $(VENV)/.developing  ## Test the removal of the Debian package
 	    $(firstword $(KERNELS)) bash tests/kernels/purge.sh
 
 # LACP and STP against Linux's own, and IPsec with strongSwan. Its daemon is only unpacked, because its package would start a service.
-test-uplinks: $(VENV)/.developing system  ## Test LACP, STP and IPsec against Linux
+test-uplinks: $(VENV)/.developing system  ## Test LACP, STP, IPsec and a gateway's bond against Linux
 	@sh tests/integration/system.sh qemu-system-x86 cpio kmod xz-utils nftables strongswan-swanctl strongswan-libcharon libstrongswan-standard-plugins
 	@sh tests/integration/system.sh --unpack strongswan-charon
 	tests/kernels/run.sh $(firstword $(KERNELS)) bash tests/kernels/uplinks.sh
+	tests/kernels/run.sh $(firstword $(KERNELS)) tests/clouds/enter.sh $(BIN)/python -m pytest tests/integration/test_gateway_module.py
 
 test-kernel-%:
 	for script in $(KERNEL_SCRIPTS); do tests/kernels/run.sh $* bash tests/kernels/$$script.sh || exit 1; done
@@ -144,7 +145,7 @@ test-previous: $(VENV)/.developing system  ## Compare with the previous release,
 	sh tests/clouds/soak/install.sh $(PREVIOUS)
 	PYOVN_PREVIOUS=$(PREVIOUS) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest tests/previous
 	PYOVN_EARLIER=$(CURDIR)/$(VENV)/release-$(PREVIOUS)/bin PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest \
-	    tests/integration/test_gateway_upgrade.py -k earlier_release
+	    tests/integration/test_gateway_upgrade.py tests/integration/test_gateway_uplinks.py -k earlier_release
 
 # The part of test-previous that CI runs. It needs git's history, but not root.
 test-previous-quick: $(VENV)/.developing  ## Run some of the earlier releases' own tests on this code

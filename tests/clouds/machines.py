@@ -28,6 +28,8 @@ class Machine:
 
     def __init__(self, parent, name, process=None):
         self.name = name
+        self.namespace = name if os.environ.get("PYOVN_ISOLATED") else f"pyovn{os.getpid()}-{parent.name}-{name}"
+        """Outside `enter.sh`, all sites share the names of network namespaces."""
         self.directory = parent / name
         self.port = "internet"
         """The name by which `pyovn why` knows the machine: its logical port, if it has one."""
@@ -36,14 +38,15 @@ class Machine:
             (self.directory / place).mkdir(parents=True, exist_ok=True)
             self.environment[f"OVS_{variable}"] = self.environment[f"OVN_{variable}"] = str(self.directory / place)
         self._services = {}
-        subprocess.run(["ip", "netns", *(("attach", name, str(process)) if process else ("add", name))], check=True)
+        words = ("attach", self.namespace, str(process)) if process else ("add", self.namespace)
+        subprocess.run(["ip", "netns", *words], check=True)
         self.sh("ip link set lo up")
 
     def __repr__(self):
         return self.name
 
     def _command(self, script):
-        return ["ip", "netns", "exec", self.name, "bash", "-e", "-c", script]
+        return ["ip", "netns", "exec", self.namespace, "bash", "-e", "-c", script]
 
     def run(self, script, seconds=PATIENCE_S):
         """Run a shell script, and return its `CompletedProcess`. Both output streams are in `stdout`."""
@@ -87,7 +90,7 @@ class Machine:
         return (self.directory / "log" / name).read_text(errors="replace")
 
     def socket(self, family, kind, protocol=0):
-        with inside(self.name):
+        with inside(self.namespace):
             return socket.socket(family, kind, protocol)
 
     def serve(self):
@@ -109,10 +112,10 @@ class Machine:
         """End all processes of the machine, and delete its namespace."""
         for service in list(self._services):
             self.stop(service)
-        for pid in subprocess.check_output(["ip", "netns", "pids", self.name], text=True).split():
+        for pid in subprocess.check_output(["ip", "netns", "pids", self.namespace], text=True).split():
             with contextlib.suppress(ProcessLookupError):
                 os.kill(int(pid), signal.SIGKILL)
-        subprocess.run(["ip", "netns", "del", self.name], check=True)
+        subprocess.run(["ip", "netns", "del", self.namespace], check=True)
 
 
 def _is_gone_after_kill(leader):
@@ -139,10 +142,20 @@ class Fabric(Machine):
             self._segments.add(segment)
             self.sh(f"ip link add {segment} up type bridge mcast_snooping 0 forward_delay 0")
         far = f"{machine.name}-{segment}"
-        self.sh(f"ip link add {far} up master {segment} type veth peer name {segment} netns {machine.name}")
+        self.sh(f"ip link add {far} up master {segment} type veth peer name {segment} netns {machine.namespace}")
         machine.sh(f"ip link set {segment} up")
         for address in addresses:
             machine.sh(f"ip address add {address} dev {segment}" + " nodad" * (":" in address))
+
+    @contextlib.contextmanager
+    def wrong_vlan(self, machine, segment):
+        """Let a machine's cable keep its carrier, but lead nowhere, during the block."""
+        cable = f"{machine.name}-{segment}"
+        self.sh(f"ip link set {cable} nomaster")
+        try:
+            yield
+        finally:
+            self.sh(f"ip link set {cable} master {segment}")
 
     def cables_of(self, machine):
         return self.sh(f"cd /sys/class/net; echo {machine.name}-*").split()

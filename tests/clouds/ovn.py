@@ -1,5 +1,7 @@
 """The machines that run OVN: the central node and the hosts. Their daemons are started as the manual says."""
 
+import contextlib
+import json
 import re
 import uuid
 
@@ -131,6 +133,24 @@ class Host(Node):
 
     def vsctl(self, words):
         return self.sh(f"ovs-vsctl --timeout={PATIENCE_S} {words}")
+
+    def configure(self, key, value):
+        """Set a key of the host's `external_ids`, or remove it if the value is None."""
+        if value is None:
+            self.vsctl(f"--no-wait remove Open_vSwitch . external_ids {key}")
+        else:
+            self.vsctl(f"--no-wait set Open_vSwitch . external_ids:{key}='\"{value}\"'")
+
+    @contextlib.contextmanager
+    def configured(self, key, value):
+        self.configure(key, value)
+        try:
+            yield
+        finally:
+            self.configure(key, None)
+
+    def gateway_status(self):
+        return json.loads(self.sh("ovn-appctl -t ovn-controller gateway-status"))
 
     def counter(self, name):
         """A coverage counter of ovs-vswitchd."""

@@ -55,7 +55,7 @@ class Site:
         if parent is self.outside:
             self.fabric.complete_checksums(f"{parent.name}-{device}")
         parent.start(f"vlan{tag}", f"exec {GUEST} vlan {device} {tag}")
-        eventually(lambda: parent.succeeds(f"ip link set vlan{tag} netns {name}"))
+        eventually(lambda: parent.succeeds(f"ip link set vlan{tag} netns {machine.namespace}"))
         machine.sh(f"ip link set vlan{tag} name eth0 address {mac}; ip link set eth0 up")
         machine.serve()
         return machine
