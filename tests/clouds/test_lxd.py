@@ -1,5 +1,6 @@
 """A real LXD cluster of three hosts, with OVN networks on a physical uplink."""
 
+import contextlib
 from types import SimpleNamespace
 
 import pytest
@@ -134,3 +135,32 @@ def test_another_member_takes_over_a_gateway_that_loses_its_cables(site, cloud, 
         site.reaches(container, WORLD, "tcp/22", site.outside, seen_as=private.snat)
     eventually(lambda: cloud.gateway_of("private") is gateway)
     site.reaches(container, WORLD, "tcp/22", site.outside, seen_as=private.snat)
+
+
+def test_another_member_takes_over_when_the_card_behind_a_linux_bridge_is_dead(site, cloud):
+    """LXD connects a Linux bridge to OVN by a veth, which keeps its carrier. So only a probe finds the fault."""
+    site.fabric.connect(site.outside, "second", "172.24.6.1/24")
+    for host in cloud.hosts:
+        site.fabric.connect(host, "second")
+        host.sh("ip link add native up type bridge; ip link set second master native")
+        cloud.lxc(f"network create second --type physical parent=native --target {host.name}")
+    ranges = "ipv4.gateway=172.24.6.1/24 ipv4.ovn.ranges=172.24.6.100-172.24.6.120"
+    cloud.lxc(f"network create second --type physical {ranges}")
+    settings = cloud.network("bridged", "ipv4.address=10.2.0.1/24 ipv4.nat=true ipv6.address=none", uplink="second")
+    snat = settings["volatile.network.ipv4.address"]
+    containers = [cloud.launch(f"on-{host}", "bridged", host) for host in cloud.hosts]
+
+    def reach_the_world():
+        for container in containers:
+            site.reaches(container, WORLD, "tcp/22", site.outside, seen_as=snat)
+
+    with contextlib.ExitStack() as stack:
+        for host in cloud.hosts:
+            stack.enter_context(host.configured("ovn-uplink-probe", "second:172.24.6.1"))
+        reach_the_world()
+        gateway = eventually(lambda: cloud.gateway_of("bridged"))
+        with site.fabric.cut_off(gateway, "second"):
+            eventually(lambda: cloud.gateway_of("bridged") not in (gateway, None))
+            reach_the_world()
+        eventually(lambda: cloud.gateway_of("bridged") is gateway)
+        reach_the_world()

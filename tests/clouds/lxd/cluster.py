@@ -121,9 +121,9 @@ class Cluster:
     def query(self, path):
         return json.loads(self.lxc(f"query /1.0/{path}"))
 
-    def network(self, name, settings):
+    def network(self, name, settings, uplink="public"):
         """Create an OVN network. Returns its settings, with those that LXD has chosen."""
-        self.lxc(f"network create {name} --type ovn network=public {settings}")
+        self.lxc(f"network create {name} --type ovn network={uplink} {settings}")
         return self.query(f"networks/{name}")["config"]
 
     def launch(self, name, network, host):
