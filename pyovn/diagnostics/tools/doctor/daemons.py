@@ -175,7 +175,7 @@ def _daemon_faults(node: Node) -> Iterator[Fault]:
 
 def _empty_southbound(node: Node) -> Fault | None:
     try:
-        if node.rows(sb.SBGlobal, "options"):
+        if not node.has_empty_southbound:
             return None
     except CannotCheck:
         # Another check reports the database that does not answer.

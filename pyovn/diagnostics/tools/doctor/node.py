@@ -663,6 +663,16 @@ class Node:
         """Whether this machine is a host that has no `Chassis` row."""
         return self.is_host and all(row.name != HostIds.system_id(self.settings) for row in self.all_chassis)
 
+    @property
+    def has_empty_southbound(self) -> bool:
+        """Whether the southbound database has no `SB_Global` row, which ovn-northd writes with all others."""
+        return not self.rows(sb.SBGlobal, "options")
+
+    def require_filled_southbound(self) -> None:
+        """Raise `CannotCheck` if a row may be missing only because the whole southbound database is empty."""
+        if self.has_empty_southbound:
+            raise CannotCheck("the southbound database is empty")
+
     def bindings(self, column: str, values: Iterable[Any]) -> list[sb.PortBinding]:
         """The port bindings that have one of the values in a column."""
         return self.rows(sb.PortBinding, _BINDING, column, values)

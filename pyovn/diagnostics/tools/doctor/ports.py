@@ -170,6 +170,7 @@ def bindings(node: Node) -> Iterator[Fault]:
         if interface.error or (row and PortOptions.requested_chassis(row.options) in former_names):
             continue
         if row is None:
+            node.require_filled_southbound()
             yield _unknown_port(node, port, interface)
         elif not row.type and (finding := _unbound(node, row, interface)):
             yield finding

@@ -68,6 +68,7 @@ def identity(node: Node) -> Iterator[Fault]:
         # Raise `CannotCheck` unless ovn-controller answers. A stopped one has removed the row, and another check
         # reports that daemon.
         node.system.ask("ovn-controller", "connection-status")
+        node.require_filled_southbound()
         evidence = f"no Chassis row is called {name}" if name else "external_ids:system-id is not set"
         yield symptom("this host is not registered in the southbound database", evidence, restart("controller"))
 
