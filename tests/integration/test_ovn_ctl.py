@@ -497,7 +497,7 @@ def test_sb_cluster_state_reset_lets_the_daemons_connect_to_a_recreated_cluster(
     place.run("ovn-ctl", "stop_sb_ovsdb")
     (place.folder / "ovnsb_db.db").unlink()
     place.run("ovn-ctl", "start_sb_ovsdb", *member("sb"))
-    eventually(lambda: all("behind another server" in (place.folder / f"{daemon}.log").read_text() for daemon in asks))
+    eventually(lambda: all("has stale data" in (place.folder / f"{daemon}.log").read_text() for daemon in asks))
     assert all_are("not connected")
     fixes = {
         fault["fix"].partition("  #")[0]

@@ -12,11 +12,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from pyovn.core.management import Commands
+from pyovn.daemons.real.log_rate import MAX_LINES
 from pyovn.daemons.standby import offer_cluster_reset
+from pyovn.diagnostics.tools.doctor.node import RECENT_S
 from pyovn.ovsdb.client.copy import Copy, Interest
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.operation import EVERY, Condition, Delete, Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
+from pyovn.ovsdb.protocol.reconnect import MAX_BACKOFF_S
 from pyovn.ovsdb.row import Table, values_of
 from pyovn.schemas import nb, sb
 from tests.ovsdb.wires import Wire, empty_database, new_server
@@ -321,21 +324,49 @@ def test_client_disconnects_from_a_cluster_member_that_is_stale_or_cut_off_from_
     assert wire.replica.connected is stays
 
 
-def test_stale_cluster_gets_one_warning_that_names_the_command_to_accept_it(caplog):
+def refusing_a_stale_cluster():
+    """A replica whose cluster of three has gone back to older data, and the management commands of its daemon."""
     server = new_server(empty_database())
     own = server.databases["_Server"].database
     commit(own, Update(own.classes["Database"], EVERY, {"index": 7}))
-    wire = Wire(Replica(nb, ["unix:a"]), {"unix:a": server})
+    members = ["unix:a", "unix:b", "unix:c"]
+    wire = Wire(Replica(nb, members), dict.fromkeys(members, server))
     commands = Commands()
     offer_cluster_reset(commands, {"nb": wire.replica})
     wire.run()
     commit(own, Update(own.classes["Database"], EVERY, {"index": 2}))
-    wire.run(60)
-    (warning,) = (record.message for record in caplog.records if record.levelname == "WARNING")
-    assert "stale data" in warning and "nb-cluster-state-reset" in warning and not wire.replica.connected
+    wire.run(30)
+    return wire, commands
+
+
+def test_each_member_of_a_stale_cluster_gets_a_warning_that_names_the_command_to_accept_it(caplog):
+    caplog.set_level("INFO")
+    wire, commands = refusing_a_stale_cluster()
+    warnings = [record.message for record in caplog.records if record.levelname == "WARNING"]
+    assert [warning.partition(": ")[0] for warning in warnings] == ["unix:a", "unix:b", "unix:c"]
+    assert all("stale data" in warning and "nb-cluster-state-reset" in warning for warning in warnings)
+    assert not wire.replica.connected
+
+    caplog.clear()
     commands.call("nb-cluster-state-reset", [])
     wire.run(10)
     assert wire.replica.connected
+    assert caplog.messages == [f"{wire.replica.reconnect.remote}: connected"]
+
+
+def test_stale_cluster_is_retried_slowly_and_logged_so_that_doctor_always_finds_the_warning(caplog):
+    caplog.set_level("INFO")
+    wire, _ = refusing_a_stale_cluster()
+    connections = wire.replica.epoch
+    lines = []
+    for _ in range(60):
+        caplog.clear()
+        wire.run(RECENT_S)
+        assert caplog.messages
+        lines += caplog.messages
+    assert all("stale data" in line for line in lines)
+    assert len(lines) <= MAX_LINES
+    assert wire.replica.epoch - connections <= 3 * 60 * RECENT_S / MAX_BACKOFF_S
 
 
 def test_client_disconnects_from_an_unresponsive_server() -> None:

@@ -78,6 +78,12 @@ request, the probe interval is doubled, up to this factor, until the rows have a
 for the rows again for ever.
 """
 
+STALE = "behind another server of its cluster"
+STALE_WARNING_S = 40.0
+"""The warning of stale data is repeated after this time. `pyovn doctor` reads only the last minute of a log, and the
+log drops a line that comes much more often.
+"""
+
 
 class Replica:
     """A live copy of a remote database. `schema` is the module that declares the database, or a `Copying` object that
@@ -134,6 +140,7 @@ class Replica:
         self._known_index = 0
         self._stale_remotes: set[str] = set()
         """The remotes that were reported for their older data, since the last time that a server was accepted."""
+        self._stale_warned_at = 0.0
         self._offers: dict[str, dict[str, Any]] = {}
         self._replies: dict[int, Then] = {}
         self._in_flight: dict[int, tuple[Pending, list[Operation], int]] = {}
@@ -300,7 +307,7 @@ class Replica:
         """See `Machine`; `data` is `Opened`, bytes, `Progress` or `Closed`."""
         self._now = now
         if isinstance(data, Opened):
-            connection_log.info("%s: connected", self.reconnect.remote)
+            self._log_attempt("connected")
             self.reconnect.opened(now)
             self._begin()
         elif isinstance(data, Closed):
@@ -336,12 +343,18 @@ class Replica:
         was_connected = self.reconnect.connected
         action = self.reconnect.run(now)
         if action is Action.CONNECT:
-            connection_log.info("%s: connecting...", self.reconnect.remote)
+            self._log_attempt("connecting...")
             self._effects.append(Open(self.reconnect.remote))
         elif action is Action.PROBE:
             self._send(Request("echo", [], "echo"))
         elif action is Action.DISCONNECT:
             self._time_out(was_connected=was_connected)
+
+    def _log_attempt(self, step: str) -> None:
+        """Log a step of connecting. For a server with stale data, the repeated warning is enough."""
+        remote = self.reconnect.remote
+        level = logging.DEBUG if remote in self._stale_remotes else logging.INFO
+        connection_log.log(level, "%s: %s", remote, step)
 
     def _time_out(self, *, was_connected: bool) -> None:
         """Give up a connection whose server is silent, or an attempt to connect."""
@@ -403,9 +416,15 @@ class Replica:
                 ((_, columns),) = update.items()
                 self._offers[uuid] = {**self._offers.get(uuid, {}), **columns}
         ours = [row for row in self._offers.values() if row.get("name") == self.name]
-        problem = "" if not ours else self._problem_of(ours[0])
-        if problem:
+        if not ours:
+            return
+        problem = self._problem_of(ours[0])
+        if problem == STALE:
+            self._refuse_stale_server()
+        elif problem:
             self._disconnect(problem, skip=True)
+        else:
+            self._accept_server(ours[0])
 
     def _problem_of(self, server: Mapping[str, Any]) -> str:
         """Why the server is unsuitable (disconnected, not the leader, or older than this copy), or "" if it is
@@ -416,19 +435,30 @@ class Replica:
         if self.leader_only and not server.get("leader"):
             return "not the cluster's leader"
         index = server.get("index")
-        if type(index) is int:
-            if index < self._known_index:
-                self._warn_of_stale_data()
-                return "behind another server of its cluster"
-            self._known_index = index
-            self._stale_remotes.clear()
+        if type(index) is int and index < self._known_index:
+            return STALE
         return ""
+
+    def _accept_server(self, server: Mapping[str, Any]) -> None:
+        index = server.get("index")
+        if type(index) is int:
+            self._known_index = index
+        if self.reconnect.remote in self._stale_remotes:
+            connection_log.info("%s: connected", self.reconnect.remote)
+        self._stale_remotes.clear()
+
+    def _refuse_stale_server(self) -> None:
+        self._warn_of_stale_data()
+        self._fail_requests(STALE)
+        self._effects.append(Close(STALE))
+        self.reconnect.refuse(self._now)
 
     def _warn_of_stale_data(self) -> None:
         remote = self.reconnect.remote
-        if remote in self._stale_remotes:
+        if remote in self._stale_remotes and self._now < self._stale_warned_at + STALE_WARNING_S:
             return
         self._stale_remotes.add(remote)
+        self._stale_warned_at = self._now
         remedy = f"send {self.reset_command} to this daemon with ovn-appctl" if self.reset_command else "restart"
         message = "%s: the %s server has stale data, and is not used. If its cluster was created anew, %s."
         log.warning(message, remote, self.name, remedy)

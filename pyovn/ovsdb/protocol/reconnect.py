@@ -161,6 +161,11 @@ class Reconnect:
         self.failures = (self.failures + 1) % len(self.remotes)
         self.backoff_s = 0.0 if self.failures else self.min_backoff_s
 
+    def refuse(self, now: float) -> None:
+        """Leave a remote that may stay unusable for long. That counts as a failed attempt, so the backoff grows."""
+        self._become(State.BACKOFF, now)
+        self.closed(now)
+
     def _become(self, state: State, now: float) -> None:
         self.state = state
         self.since = now
