@@ -11,8 +11,10 @@ import msgspec
 import pytest
 
 from pyovn.ovsdb.client import replica
+from pyovn.ovsdb.client.copy import Copy
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.data import batch
+from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Comment, Condition, Delete, Insert, InsertRows, Update
 from pyovn.ovsdb.protocol import jsonrpc, own_rows
 from pyovn.ovsdb.protocol.jsonrpc import Framer, Request
@@ -108,6 +110,29 @@ def test_batched_inserts_give_the_same_results_and_rows_as_single_operations(fla
     plain, batched = (empty_database(sb, lambda: DATAPATH.replace("d", "a")) for _ in range(2))
     assert Client(new_server(batched), 1).call("transact", sb.SCHEMA, *operations) == transact_json(plain, operations)
     assert contents(batched.tables) == contents(plain.tables)
+
+
+def downloaded_ids(*maps):
+    """The `external_ids` that a copy reads from initial flows with these lists of pairs."""
+    rows = {str(number): {"initial": {"external_ids": ["map", pairs]}} for number, pairs in enumerate(maps)}
+    copy = Copy(sb.SCHEMA, tables_of(sb), {})
+    changes = copy.replace_all(msgspec.Raw(json.dumps({"Logical_Flow": rows})), form="update3")
+    return [change.new.external_ids for change in changes]
+
+
+def test_downloaded_maps_are_sorted_and_share_their_strings():
+    first, second = downloaded_ids([["stage", "ls_in"], ["hint", "one"]], [["hint", "two"], ["stage", "ls_in"]])
+    assert list(first.items()) == [("hint", "one"), ("stage", "ls_in")]
+    assert first["stage"] is second["stage"]
+
+
+@pytest.mark.parametrize(
+    ("pairs", "error"),
+    [([["a", "1"], ["a", "2"]], "duplicate key"), ([["a", 1]], "expected string"), ([["a"]], "2-element array")],
+)
+def test_invalid_map_in_a_download_is_refused(pairs, error):
+    with pytest.raises(OvsdbError, match=error):
+        downloaded_ids(pairs)
 
 
 def test_batched_rows_load_from_a_file():

@@ -21,7 +21,7 @@ from pyovn.ovsdb.data.batch import ReadColumn
 from pyovn.ovsdb.data.condition import VERSION_COLUMN, column_of
 from pyovn.ovsdb.data.difference import diff_type, patched
 from pyovn.ovsdb.data.schema import BaseType, DatabaseSchema, TableSchema, Type
-from pyovn.ovsdb.data.value import AS_IS, PYTHON_TYPES, Reader, from_json, reader, sharing
+from pyovn.ovsdb.data.value import AS_IS, PYTHON_TYPES, TEXT_MAP, Reader, from_json, reader, sharing
 from pyovn.ovsdb.engine.tabledata import TableData, tables_data
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.foreign import holds, value_or_default
@@ -209,10 +209,10 @@ class Copy:
     def _initial_rows(self, name: str) -> InitialRows:
         data = self.tables[name]
         columns = self._columns[name]
-        how = [
-            ReadColumn(each, columns[each].plain, columns[each].read, default)
-            for each, default in data.defaults.items()
-        ]
+        how = []
+        for each, default in data.defaults.items():
+            column = columns[each]
+            how.append(ReadColumn(each, column.plain, column.read, default, column.type == TEXT_MAP))
         return InitialRows(data.table, how)
 
     def apply(self, updates: Updates, *, form: str, transaction_id: str = "") -> list[Change]:

@@ -31,6 +31,8 @@ MAX_ROWS = 2000
 
 REMEMBERED = 4096
 """How many decoded values of a column are cached."""
+REMEMBERED_STRINGS = 65536
+"""The same for the keys and values of a column of maps."""
 
 UNUSUAL = (msgspec.DecodeError, UnicodeDecodeError, RecursionError, OvsdbError)
 """The exceptions that `RowsReader` raises for rows that are invalid or use named uuids. The caller then reads the rows
@@ -69,6 +71,7 @@ def _encoded(table: type[Table], names: tuple[str, ...], columns: Iterable[Itera
 
 _encode = msgspec.json.Encoder().encode
 _decode = msgspec.json.Decoder().decode
+_decode_text_map = msgspec.json.Decoder(tuple[Literal["map"], list[tuple[str, str]]]).decode
 
 
 @lru_cache(1024)
@@ -134,13 +137,15 @@ class ReadColumn(Value, frozen=True):
     """How `RowsReader` decodes a column.
 
     If `plain` is a type, JSON values of that type are used unchanged; otherwise `read` converts them. A missing column
-    gets `default`, or is an error if `default` is `msgspec.NODEFAULT`.
+    gets `default`, or is an error if `default` is `msgspec.NODEFAULT`. `is_text_map` says that the column takes every
+    map of strings to strings.
     """
 
     name: str
     plain: Any
     read: Reader
     default: Any
+    is_text_map: bool = False
 
 
 class _ValueCache(dict[bytes, Any]):
@@ -153,12 +158,44 @@ class _ValueCache(dict[bytes, Any]):
     def __missing__(self, text: bytes) -> Any:
         if len(self) >= REMEMBERED:
             self.clear()
-        value = self[text] = self._read(_decode(text), None) if text else self._default
+        value = self[text] = self._decoded(text) if text else self._default
         return value
+
+    def _decoded(self, text: bytes) -> Any:
+        return self._read(_decode(text), None)
 
     def values_of(self, texts: Sequence[msgspec.Raw]) -> Iterable[Any]:
         """Decode a column's values, with a shortcut for the common case that no row has the column."""
         return map(self.__getitem__, map(bytes, texts)) if any(texts) else [self._default] * len(texts)
+
+
+class _TextMapCache(_ValueCache):
+    """For maps of strings, such as `external_ids` of logical flows. Most maps differ, but their strings repeat."""
+
+    def __init__(self, column: ReadColumn) -> None:
+        super().__init__(column)
+        self._strings: dict[str, str] = {}
+
+    def _decoded(self, text: bytes) -> Any:
+        try:
+            _, pairs = _decode_text_map(text)
+        except msgspec.ValidationError:
+            return super()._decoded(text)
+        if len(self._strings) >= REMEMBERED_STRINGS:
+            self._strings.clear()
+        share = self._strings.setdefault
+        pairs.sort()
+        found = {}
+        for key, value in pairs:
+            found[share(key, key)] = share(value, value)
+        # The general reader words the error for a duplicate key.
+        return found if len(found) == len(pairs) else super()._decoded(text)
+
+
+def _cache_for(column: ReadColumn) -> _ValueCache | None:
+    if column.plain:
+        return None
+    return _TextMapCache(column) if column.is_text_map else _ValueCache(column)
 
 
 class RowsReader:
@@ -178,7 +215,7 @@ class RowsReader:
         self.struct = _struct([column.name for column in columns], kinds, forbid_unknown_fields=strict, kw_only=True)
         """The msgspec struct type for one row. `values` takes instances of this type."""
         self._decode = msgspec.json.Decoder(self.struct).decode
-        self._known = [None if column.plain else _ValueCache(column) for column in columns]
+        self._known = [_cache_for(column) for column in columns]
 
     def read(self, texts: Sequence[msgspec.Raw]) -> list[tuple[Any, ...]]:
         """Decode each row's JSON into a tuple of column values."""

@@ -102,7 +102,7 @@ def _map_reader(type_: Type, read_key: Reader, read_value: Reader) -> Reader:
 
 def _read_strings(given: Any, resolve: Resolve) -> dict[str, str]:
     """A fast reader for the most common map type: strings to strings, without limits."""
-    members = _members(_ANY_STRINGS, "map", given)
+    members = _members(TEXT_MAP, "map", given)
     shares_keys = len(members) <= SMALL_MAP
     taken: dict[str, str] = {}
     for member in members:
@@ -132,7 +132,8 @@ def _shared_key(key: str) -> Any:
 
 
 _KEYS: Final = SharedValues(REMEMBERED)
-_ANY_STRINGS = Type(BaseType("string"), BaseType("string"), 0, None)
+TEXT_MAP = Type(BaseType("string"), BaseType("string"), 0, None)
+"""The type of `external_ids` and `options`: any map of strings to strings."""
 
 
 def _members(type_: Type, word: str, given: Any) -> list[Any]:
@@ -163,7 +164,7 @@ def sharing(type_: Type) -> Reader:
     in size.
     """
     read = reader(type_)
-    if type_ == _ANY_STRINGS:
+    if type_ == TEXT_MAP:
         return _sharing_maps(read)
     if type_.value is None and type_.max == 1 and type_.key.kind == "string":
         return _sharing_texts(read)
