@@ -14,8 +14,7 @@ rows, and send the difference until the database matches. Tunnel keys and dynami
 assigned, so they cannot be computed from the rows alone: `allotments.py` assigns them, and feeds them to the queries as
 further rows.
 
-All this state is one `Compilation`, which is rebuilt from the databases whenever this instance becomes active
-(`northd.py`).
+All this state is one `Compilation`, which is built from the databases. A standby keeps one too (`northd.py`).
 
 Four invariants hold across restarts, takeovers and restores. `tests/histories/compiler.py` checks them.
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
 
 from pyovn.core.caches import TURNOVER
 from pyovn.northd import ipam, stopwatches
@@ -19,13 +20,20 @@ from pyovn.northd.southbound.rows import ROWS
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.operation import Operation
 from pyovn.ovsdb.store import Store
-from pyovn.query import Difference, Engine
+from pyovn.query import Cross, Difference, Each, Engine
 from pyovn.query.declared import Declared
 from pyovn.schemas import sb
 
 UNITS_IN_A_STEP = 1000
 ROWS_IN_A_STEP = 5000
 """How many queries a standby runs, or how many rows it compares, before it looks at its connections again."""
+
+
+class _Output(NamedTuple):
+    """A collection of the query engine, and the method that applies its changes."""
+
+    collection: Each[Any] | Cross[Any]
+    apply: Callable[[Difference[Any]], None]
 
 
 class Compilation:
@@ -45,9 +53,7 @@ class Compilation:
         self.southbound = southbound
         self.reconciler = Reconciler(row for table in KEY_OF for row in southbound.rows(table).values())
         self.flows = FlowTable(self.reconciler)
-        for table in (sb.LogicalDPGroup, sb.LogicalFlow):
-            rows = southbound.rows(table)
-            self.flows.saw(Change(table, uuid, None, rows[uuid]) for uuid in sorted(rows))
+        self.flows.read(southbound.rows(sb.LogicalDPGroup), southbound.rows(sb.LogicalFlow))
         self.deadlines = Deadlines()
         self.allotments: Allotments | None = None
         """None unless this compilation leads."""
@@ -67,6 +73,17 @@ class Compilation:
             self._adoption.saw(changes)
         return True
 
+    def _row_outputs(self) -> list[_Output]:
+        """The collections of all southbound rows except flows. Both `compile` and `follow` take them in this order."""
+        return [_Output(ROWS, self.reconciler.want), _Output(DEADLINES, self.deadlines.want)]
+
+    def _flow_outputs(self) -> list[_Output]:
+        """The same for the logical flows."""
+        if not self._collections:
+            return []
+        flows = [_Output(collection, self._want_flows) for collection in self._collections]
+        return [_Output(MEMBERS, self.flows.move), *flows]
+
     def compile(self) -> None:
         """Update the desired southbound rows from the changes that were fed to the engine."""
         db = self._db
@@ -75,13 +92,11 @@ class Compilation:
             self.allotments = Allotments(db, self.reconciler, self.southbound.rows(sb.LogicalFlow).values())
         with stopwatches.ROWS:
             self.allotments.allot()
-            self.reconciler.want(db.take(ROWS))
+            for output in self._row_outputs():
+                output.apply(db.take(output.collection))
         with stopwatches.FLOWS:
-            if self._collections:
-                self.flows.move(db.take(MEMBERS))
-            for collection in self._collections:
-                self._want_flows(db.take(collection))
-        self.deadlines.want(db.take(DEADLINES))
+            for output in self._flow_outputs():
+                output.apply(db.take(output.collection))
 
     def _want_flows(self, difference: Difference[Placed]) -> None:
         self.flows.want(difference)
@@ -112,17 +127,12 @@ class Compilation:
         if adoption.adopt_addresses():
             yield from self._catch_up(ipam.STATIC, ipam.STATIC_MACS)
 
-        yield from self._catch_up(ROWS)
-        self.reconciler.want(db.take(ROWS))
-        yield from self._catch_up(MEMBERS)
-        self.flows.move(db.take(MEMBERS))
-        for collection in self._collections:
-            while not db.catch_up((collection,), UNITS_IN_A_STEP):
-                self._want_flows(db.take_so_far(collection))
+        for output in (*self._row_outputs(), *self._flow_outputs()):
+            while not db.catch_up((output.collection,), UNITS_IN_A_STEP):
+                output.apply(db.take_so_far(output.collection))
                 yield
-            self._want_flows(db.take(collection))
-        yield from self._catch_up(DEADLINES, LEFTOVERS, *others)
-        self.deadlines.want(db.take(DEADLINES))
+            output.apply(db.take(output.collection))
+        yield from self._catch_up(LEFTOVERS, *others)
 
         while not self.reconciler.compare_ahead(ROWS_IN_A_STEP):
             yield

@@ -217,6 +217,18 @@ class FlowTable:
         self._dirty[entry] = None
         return entry
 
+    def read(self, groups: Mapping[Any, LogicalDPGroup], flows: Mapping[Any, LogicalFlow]) -> None:
+        """Record the rows that the database has at the start. Of equal flows, the one with the lowest uuid stays."""
+        self.saw(Change(LogicalDPGroup, uuid, None, groups[uuid]) for uuid in sorted(groups))
+        for uuid, row in flows.items():
+            self._saw_flow(uuid, None, row)
+        for row in tuple(self._duplicates.values()):
+            entry = self._entries[identity_of_row(row)]
+            kept = entry.row
+            if kept is not None and row.uuid < kept.uuid:
+                entry.row = self._duplicates.pop(row.uuid)
+                self._duplicates[kept.uuid] = kept
+
     def saw(self, changes: Iterable[Change]) -> None:
         """Apply the database's changes of flows and datapath groups."""
         for change in changes:

@@ -95,4 +95,7 @@ _HOSTS = index((nb.LogicalSwitchPort, _hosts))
 def watchers(db: Engine, group: str) -> tuple[str, ...]:
     """The uuids of the chassis that monitor a group's members by BFD."""
     reached = {island for router in _USERS(db, group) for island in _ISLAND(db, router)}
+    if len(reached) == 1:
+        # All groups on a provider network then share the index's sorted tuple, which may name every host.
+        return _HOSTS(db, reached.pop())
     return tuple(sorted({chassis for island in reached for chassis in _HOSTS(db, island)}))

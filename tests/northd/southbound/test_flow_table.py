@@ -4,6 +4,8 @@ match are kept.
 
 from __future__ import annotations
 
+from itertools import permutations
+
 from pyovn.northd.flow import Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.places import FlowScope, Member, Placed
@@ -55,7 +57,7 @@ def test_flow_of_several_datapaths_uses_a_group() -> None:
     _, (single,) = made("a")
     assert isinstance(single, Insert) and single.table is LogicalFlow and "logical_dp_group" not in single.row
     assert single.row["external_ids"] == {
-        "source": "test_flow_table.py:18",
+        "source": "test_flow_table.py:20",
         "stage-hint": "01234567",
         "stage-name": "ls_in_l2_lkup",
     }
@@ -136,6 +138,15 @@ def test_flow_is_kept_while_either_of_two_rows_generates_it() -> None:
     assert not list(table.operations())
     table.want(Difference((), placed("a")))
     assert [type(operation) for operation in asked(table)] == [Delete]
+
+
+def test_equal_rows_at_the_start_keep_the_lowest_uuid_in_any_order() -> None:
+    _, (insert,) = made("a")
+    for uuids in permutations("xyz"):
+        table = FlowTable(Reconciler())
+        table.read({}, {uuid: LogicalFlow(uuid, **insert.row) for uuid in uuids})
+        table.want(Difference(placed("a"), ()))
+        assert sorted(operation.where[0].value for operation in asked(table)) == ["y", "z"]
 
 
 def test_flow_generated_twice_by_one_row_is_kept_when_one_copy_is_withdrawn() -> None:
