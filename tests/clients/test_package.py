@@ -38,6 +38,13 @@ done
 """
 PING = "ip netns exec vm1 ping -c 1 -W 1 10.0.0.2"
 LEADS = "ovs-appctl -t /run/ovn/ovnsb_db.ctl cluster/status OVN_Southbound | grep 'Role: leader'"
+RELAY = "ovn-ovsdb-server-sb-relay"
+RELAY_PID_FILE = "/run/ovn/ovnsb_relay_db.pid"
+RELAY_REMOTE = "unix:/run/ovn/ovnsb_relay_db.sock"
+START_RELAY = f"""
+ovn-ctl --enable start_sb_relay_ovsdb --db-sb-relay-remote=unix:/run/ovn/ovnsb_db.sock --db-sb-relay-use-remote-in-db=no
+ovs-vsctl set Open_vSwitch . external_ids:ovn-remote={RELAY_REMOTE}
+"""
 UPGRADE = """
 ip netns exec vm1 python3 paced_pings.py 0.01 10.0.0.2 >pings &
 until [ -s pings ]; do sleep 0.1; done
@@ -130,6 +137,34 @@ def test_systemd_alone_supervises_the_daemons_through_restarts_and_a_backup_rest
         f"&& {PING}"
     )
     assert_supervised_by_systemd_alone(machine)
+
+
+def test_relay_unit_serves_a_host_after_a_crash_an_upgrade_and_a_reboot(machine):
+    def relay_pid():
+        """The relay's process id, once it is its unit's main process and the host has written through it."""
+        pid = machine.until(f"systemctl show --value --property=MainPID {RELAY} | grep -Fx -f {RELAY_PID_FILE}")
+        machine.until("ovn-nbctl --wait=hv --timeout=5 sync")
+        assert machine.sh("ovs-vsctl get Open_vSwitch . external_ids:ovn-remote") == f'"{RELAY_REMOTE}"\n'
+        return pid.strip()
+
+    machine.join()
+    machine.sh(START_RELAY)
+    machine.until("ovn-appctl -t ovn-controller connection-status | grep -x connected")
+    first = relay_pid()
+    watchdog = f"systemctl show --value --property=WatchdogTimestampMonotonic {RELAY}"
+    machine.until(f"test $({watchdog}) -gt {machine.sh(watchdog).strip()}")
+
+    machine.sh(f"kill -KILL {first}")
+    machine.until(f"test $(cat {RELAY_PID_FILE}) != {first}")
+    restarted = relay_pid()
+
+    machine.sh("dpkg --install pyovn_*.deb")
+    assert relay_pid() != restarted
+
+    machine.reboot()
+    relay_pid()
+    machine.sh("systemctl disable --now ovn-relay")
+    machine.until(f"test ! -e {RELAY_PID_FILE}")
 
 
 def test_package_is_installed_upgraded_rebooted_and_removed(machine):

@@ -76,9 +76,20 @@ CASES = {
 and the second none.
 """
 
-SCRAPE = """
+PRIVATE_MACHINE = """
 mount -t tmpfs none /run; ip link set lo up; ip address add 192.0.2.1/32 dev lo; ip address add 192.0.2.11/32 dev lo
-for project in OVS OVN; do for kind in RUN LOG DB SYSCONF; do export "${{project}}_${{kind}}DIR=/run/$project/$kind"; done; done
+for project in OVS OVN; do for kind in RUN LOG DB SYSCONF; do export "${project}_${kind}DIR=/run/$project/$kind"; done; done
+monitor() {
+    pyovn metrics --listen=0.0.0.0 &
+    prometheus --config.file=prometheus.yml --storage.tsdb.path=/run/data --web.listen-address=127.0.0.1:9090 &
+}
+query() { promtool query instant -o json http://127.0.0.1:9090 "$1"; }
+await_alert() {
+    for _ in $(seq $TRIES); do query ALERTS >alerts.json && grep -q "$1" alerts.json && break; sleep 0.5; done
+}
+"""  # noqa: E501
+
+SCRAPE = """
 ovn-ctl start_northd --cluster-server={server} --db-sb-cluster-local-proto=unix --db-sb-cluster-local-addr=/run/raft
 ovn-ctl start_sb_relay_ovsdb --db-sb-relay-remote=unix:/run/OVN/RUN/ovnsb_db.sock
 ovn-ctl join
@@ -91,13 +102,25 @@ ovn-nbctl --wait=sb set Logical_Router r options:chassis=none
 ovs-appctl dpctl/ct-set-limits zone=7,limit=100
 ovs-ctl start-ovs-ipsec --ovs-monitor-ipsec-options=--root-prefix=/run/strongswan
 {guide}
-pyovn metrics --listen=0.0.0.0 &
-prometheus --config.file=prometheus.yml --storage.tsdb.path=/run/data --web.listen-address=127.0.0.1:9090 &
-query() {{ promtool query instant -o json http://127.0.0.1:9090 "$1"; }}
-for _ in $(seq {tries}); do query ALERTS >alerts.json && grep -q firing alerts.json && break; sleep 0.5; done
+monitor
+await_alert firing
 query '{{instance=~".+"}}' >series.json
 pyovn metrics | promtool check metrics
 """  # noqa: E501
+
+BROKEN_RELAY = """
+ovn-ctl start_sb_ovsdb
+ovn-sbctl init -- set-connection ptcp:6642:192.0.2.11
+ovn-ctl start_sb_relay_ovsdb --db-sb-relay-remote=unix:/run/OVN/RUN/ovnsb_db.sock
+{guide}
+monitor
+await_alert OvnRelayNotListening
+mv alerts.json without_listener.json
+ovn-ctl restart_sb_relay_ovsdb --db-sb-relay-remote=unix:/run/nowhere.sock
+await_alert OvnReplicationStopped
+mv alerts.json without_source.json
+"""
+"""The relay's source has already taken the address of the listener. Later the relay gets a source that is down."""
 
 
 @pytest.fixture(scope="module")
@@ -150,24 +173,27 @@ def test_host_that_keeps_its_nb_cfg_from_before_a_restore_fires_the_lagging_aler
     assert_rule_tests_pass(path, tmp_path, [rule_test(series, ["OvnHostLagging"])])
 
 
-def test_prometheus_scrapes_real_daemons_and_alerts_on_an_expiring_certificate(path, tmp_path):
-    need("unshare", "openssl", OVSDB_SERVER)
+def run_with_prometheus(path, folder, script):
+    """Run a script after `PRIVATE_MACHINE`, with the guide's configuration of Prometheus."""
     (config,) = blocks(PAGE, "Set up Prometheus", language="yaml")
-    (tmp_path / "prometheus.yml").write_text(f"global: {{scrape_interval: 5s, evaluation_interval: 1s}}\n{config}")
-    script = SCRAPE.format(
-        guide="".join(blocks(PAGE, "Set up Prometheus", "Make lag visible")), tries=2 * PATIENCE_S, server=OVSDB_SERVER
-    )
+    (folder / "prometheus.yml").write_text(f"global: {{scrape_interval: 5s, evaluation_interval: 1s}}\n{config}")
     private = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     done = subprocess.run(
-        [*private, "sh", "-ec", script],
-        cwd=tmp_path,
-        env={"PATH": path},
+        [*private, "sh", "-ec", PRIVATE_MACHINE + script],
+        cwd=folder,
+        env={"PATH": path, "TRIES": str(2 * PATIENCE_S)},
         capture_output=True,
         text=True,
         timeout=5 * PATIENCE_S,
         check=False,
     )
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_prometheus_scrapes_real_daemons_and_alerts_on_an_expiring_certificate(path, tmp_path):
+    need("unshare", "openssl", OVSDB_SERVER)
+    guide = "".join(blocks(PAGE, "Set up Prometheus", "Make lag visible"))
+    run_with_prometheus(path, tmp_path, SCRAPE.format(guide=guide, server=OVSDB_SERVER))
     alerts, series = (json.loads((tmp_path / f"{name}.json").read_text()) for name in ("alerts", "series"))
     firing = {
         (each["metric"]["alertname"], each["metric"].get("file"))
@@ -181,6 +207,18 @@ def test_prometheus_scrapes_real_daemons_and_alerts_on_an_expiring_certificate(p
     assert {each["value"][1] for each in states} == {"1"} and len(
         {each["metric"].get("daemon") for each in states} - {None}
     ) == 8
+
+
+def test_prometheus_raises_the_alerts_of_a_real_relay_without_its_listener_or_its_source(path, tmp_path):
+    """The alerts are still pending here. The tests of the rules show that they fire two minutes later."""
+    need("unshare")
+    run_with_prometheus(path, tmp_path, BROKEN_RELAY.format(guide="".join(blocks(PAGE, "Set up Prometheus"))))
+
+    def alerts_in(name):
+        return {each["metric"]["alertname"] for each in json.loads((tmp_path / f"{name}.json").read_text())}
+
+    assert alerts_in("without_listener") == {"OvnRelayNotListening"}
+    assert "OvnReplicationStopped" in alerts_in("without_source")
 
 
 def test_metrics_unit_serves_metrics_after_a_reboot(machine):
