@@ -23,8 +23,9 @@ import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from statistics import median
+from statistics import mean, median
 from tempfile import TemporaryDirectory
+from typing import NamedTuple
 
 from cloud import with_progress
 from host import OURS
@@ -45,6 +46,8 @@ NORTHDS = ("northd0", "northd1", "northd2")
 REAL_HOSTS = 2
 TIMES = 3
 """A small change is measured this often, after a first one."""
+IDLE_S = 5.0
+"""How long the members' CPU time is measured while nothing changes."""
 IN_NAMESPACE = "PYOVN_BENCH_IN_NAMESPACE"
 
 
@@ -63,6 +66,8 @@ class Cloud:
         self.northds = site.node("northds", site.programs)
         self.connect_to_leaders()
         self._new_ports = 0
+        # The next cloud has the same addresses, and must not find one of them cut off.
+        site.callback(reconnect_all)
 
     def light_hosts(self, remotes: list[str], server: Path, *, monitors_all: bool = True) -> list[Client]:
         """Clients that behave as a real host does towards the server with the socket `server`.
@@ -128,12 +133,17 @@ class Cloud:
         self.sb.node.stop(member)
 
     def power_on(self, member: str) -> None:
-        nft("delete table ip power")
+        reconnect_all()
         self.sb.start(member)
 
 
 def nft(commands: str) -> None:
     subprocess.run(["nft", "-f", "-"], input=commands, text=True, check=True)
+
+
+def reconnect_all() -> None:
+    """Let the packets of all members pass again. Only an existing table can be deleted."""
+    nft("add table ip power; delete table ip power")
 
 
 def starts(cloud: Cloud) -> Figures:
@@ -188,8 +198,19 @@ def takeover(cloud: Cloud) -> Figures:
     cloud.settle()
 
 
+class MembersTime(NamedTuple):
+    """CPU seconds of the southbound members."""
+
+    total: float
+    follower: float
+
+
 def first_vms(cloud: Cloud) -> Figures:
-    """A real host gets its first VM, while all hosts are connected to the members themselves."""
+    """A real host gets its first VM, while all hosts are connected to the members themselves.
+
+    The host then joins `ref_chassis` of all routers. The total includes the leader's work on that transaction, whose
+    size depends on ovn-northd. A follower gets the same record from either, so only the hosts change its time.
+    """
     site = cloud.site
     for number, monitors_all in enumerate((True, False), cloud.size + len(network.GATEWAYS)):
         site.new_crowd()
@@ -203,14 +224,17 @@ def first_vms(cloud: Cloud) -> Figures:
         host = site.host(name, number, ",".join(cloud.sb.host_remotes), ())
         site.start_controller(host, name)
         assert wait_until(lambda name=name: name in uuids(site.central, "Chassis"))
+        settle(host, share=0.1)
+        idle_share = members_idle_share(cloud)
 
-        spent = [first_vm(cloud, host) for _ in range(TIMES + 1)]
+        spent = [first_vm(cloud, host, idle_share) for _ in range(TIMES + 1)]
         host.close()
-        condition = "with" if monitors_all else "without"
-        yield f"a host's first VM, {condition} ovn-monitor-all: the members, ms", 1e3 * median(spent[1:])
+        title = f"a host's first VM, {'with' if monitors_all else 'without'} ovn-monitor-all"
+        yield f"{title}: the members, ms", 1e3 * median(each.total for each in spent[1:])
+        yield f"{title}: a follower, ms", 1e3 * median(each.follower for each in spent[1:])
 
 
-def first_vm(cloud: Cloud, host: Host) -> float:
+def first_vm(cloud: Cloud, host: Host, idle_share: float) -> MembersTime:
     port = cloud.add_port()
 
     def plug() -> None:
@@ -218,24 +242,36 @@ def first_vm(cloud: Cloud, host: Host) -> float:
         host.await_installed(port)
 
     settle(host, share=0.1)
-    spent = members_time(cloud, plug)
+    spent = members_time(cloud, plug, idle_share)
     host.vsctl("del-port", port)
     return spent
 
 
-def members_time(cloud: Cloud, work: Callable[[], object]) -> float:
-    """The CPU seconds of the southbound members for `work`, without those that they spend when nothing changes."""
+def settle_members(cloud: Cloud) -> None:
     cloud.settle()
     settle(cloud.sb.node, share=0.1)
+
+
+def members_idle_share(cloud: Cloud) -> float:
+    """The share of a core that a southbound member needs while nothing changes."""
+    settle_members(cloud)
+    before = mean(cloud.sb.cpu_s().values())
+    time.sleep(IDLE_S)
+    return (mean(cloud.sb.cpu_s().values()) - before) / IDLE_S
+
+
+def members_time(cloud: Cloud, work: Callable[[], object], idle_share: float) -> MembersTime:
+    """The CPU seconds for `work` and its consequences, without those that the members spend anyway."""
+    settle_members(cloud)
+    leader = cloud.sb.leader()
     began = time.monotonic()
     before = cloud.sb.cpu_s()
     work()
-    cloud.settle()
-    settle(cloud.sb.node, share=0.1)
-    after = cloud.sb.cpu_s()
-    time.sleep(time.monotonic() - began)
-    idle = cloud.sb.cpu_s() - after
-    return after - before - idle
+    settle_members(cloud)
+    idle = idle_share * (time.monotonic() - began)
+    spent = {member: after - before[member] - idle for member, after in cloud.sb.cpu_s().items()}
+    followers = [seconds for member, seconds in spent.items() if member != leader]
+    return MembersTime(sum(spent.values()), mean(followers))
 
 
 def behind_relays(cloud: Cloud) -> Figures:

@@ -58,6 +58,8 @@ TRAFFIC = {
 COMPILATION = "from an empty southbound until --wait=sb returns, s"
 MISS = "CPU for a later miss, µs"
 LEADER_LOST = "the leader loses its power: elapsed until the relays have a new port, s"
+FIRST_VM = "a host's first VM, with ovn-monitor-all"
+CONDITIONAL_VM = "a host's first VM, without ovn-monitor-all"
 START = {"cpu": "Start (s of CPU)", "megabytes": "Memory (MB)"}
 TABLES = {
     "one-host": Table(
@@ -156,8 +158,10 @@ TABLES = {
             "a relay leaves a silent member: elapsed, s": "A relay leaves a member that has lost its power (s)",
             LEADER_LOST: "The leader loses its power, until the relays have a new port (s)",
             "datagrams lost during these failures": "Datagrams lost during these two failures",
-            "a host's first VM, with ovn-monitor-all: the members, ms": "A host's first VM, without relays (ms of CPU)",
-            "a host's first VM, without ovn-monitor-all: the members, ms": "The same without `ovn-monitor-all`",
+            f"{FIRST_VM}: the members, ms": "A host's first VM without relays: all members (ms of CPU)",
+            f"{FIRST_VM}: a follower, ms": "Of that, one follower",
+            f"{CONDITIONAL_VM}: the members, ms": "The same without `ovn-monitor-all`: all members",
+            f"{CONDITIONAL_VM}: a follower, ms": "Of that, one follower",
             "a host's download when the flows' external_ids change, kB": "A host's download when the flows' "
             "`external_ids` change (kB)",
         },

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from startup import find_program
 
-from support.fleet_site import ROLE, Site, free_port, wait_until
+from support.fleet_site import PATIENCE_S, ROLE, Site, free_port, wait_until
 from support.tenants import Node
 
 ELECTION_MS = 10_000
@@ -59,7 +59,8 @@ class Cluster:
         config = self.node.path / f"{member}.json"
         config.write_text(json.dumps({"remotes": remotes, "databases": {str(self._file(member)): {}}}))
         self.node.daemon(member, "ovsdb-server", f"--config-file={config}", *self._options)
-        self.node.run("ovsdb-client", "-vconsole:off", "wait", local, self.database, "connected")
+        timeout = f"--timeout={PATIENCE_S:.0f}"
+        self.node.run("ovsdb-client", "-vconsole:off", timeout, "wait", local, self.database, "connected")
 
     def appctl(self, member: str, *words: str) -> str:
         command = find_program(self.node.programs, "ovs-appctl"), "-t", self.node.path / f"{member}.ctl", *words
@@ -78,5 +79,6 @@ class Cluster:
         assert wait_until(find)
         return leaders[0]
 
-    def cpu_s(self) -> float:
-        return self.node.cpu_s(*self.node.running)
+    def cpu_s(self) -> dict[str, float]:
+        """The CPU seconds of each running member."""
+        return {member: self.node.cpu_s(member) for member in self.node.running}
