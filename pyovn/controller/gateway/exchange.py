@@ -43,8 +43,6 @@ TO_CONTROLLER = Controller(userdata=Opcode.GATEWAY_STATUS.to_bytes(4, "big") + b
 
 
 class Contact(Enum):
-    NEW = auto()
-    """The partner has had no time to answer yet."""
     ANSWERS = auto()
     SILENT = auto()
     LOST = auto()
@@ -55,6 +53,8 @@ class Partner(NamedTuple):
     """The fact about another gateway. Keyed by the uuid of its Chassis."""
 
     contact: Contact
+    is_new: bool
+    """Whether the partner may have had no time yet to bring up its BFD session, or to answer."""
     status: Status | None = None
     """None unless the partner answers."""
 
@@ -85,13 +85,12 @@ class _Conversation:
     owes_answer: bool = False
 
     def partner(self, now: float) -> Partner:
+        is_new = now < self.began_at + GREETING_S
         if self.latest is not None and now < self.heard_at + SILENCE_S:
-            return Partner(Contact.ANSWERS, self.latest.status)
-        if now < self.began_at + GREETING_S:
-            return Partner(Contact.NEW)
+            return Partner(Contact.ANSWERS, is_new, self.latest.status)
         if now < max(self.began_at, self.heard_at) + PATIENCE_S:
-            return Partner(Contact.SILENT)
-        return Partner(Contact.LOST)
+            return Partner(Contact.SILENT, is_new)
+        return Partner(Contact.LOST, is_new)
 
 
 class Exchange:

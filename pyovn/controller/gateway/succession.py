@@ -37,7 +37,7 @@ def _own(db: Engine) -> Own:
 
 
 def _partner(db: Engine, chassis: str) -> Partner:
-    return db.get(Partner, chassis) or Partner(Contact.NEW)
+    return db.get(Partner, chassis) or Partner(Contact.SILENT, is_new=True)
 
 
 @query
@@ -54,8 +54,10 @@ def _standbys(db: Engine, duty: Duty) -> tuple[str, ...]:
 def _is_awaited(db: Engine, chassis: str) -> bool:
     """Whether a gateway that yields should give a partner time, as after a boot, or when a new group has it."""
     row = db.get(sb.Chassis, chassis)
-    may_answer = row is not None and ChassisConfig.is_pyovn(row.other_config)
-    return is_yielding(db) and may_answer and _partner(db, chassis).contact is Contact.NEW
+    if not is_yielding(db) or row is None or not ChassisConfig.is_pyovn(row.other_config):
+        return False
+    partner = _partner(db, chassis)
+    return partner.is_new and (partner.status is None or not is_alive(db, chassis))
 
 
 @query
