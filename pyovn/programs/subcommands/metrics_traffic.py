@@ -41,10 +41,10 @@ PROBE_INTERVAL_S = 60.0
 class Sources(NamedTuple):
     """The remotes that the host's settings name. All are empty on a machine that is not a host."""
 
-    switch: str = ""
-    southbound: str = ""
-    northbound: str = ""
-    tls: dict[str, str] = {}  # noqa: RUF012
+    switch: str
+    southbound: str
+    northbound: str
+    tls: dict[str, str]
 
 
 def _sources_as_json(find_node: Callable[[], Node]) -> str:
@@ -52,7 +52,7 @@ def _sources_as_json(find_node: Callable[[], Node]) -> str:
     try:
         node = find_node()
         if not node.is_host:
-            return json.dumps(Sources())
+            return json.dumps(Sources("", "", "", {}))
         remotes = node.remote(SOUTHBOUND), northbound_of(node)
         tls = node.client_tls_files() if any("ssl:" in remote for remote in remotes) else {}
         return json.dumps(Sources(switch_of(node, os.environ), *remotes, tls))

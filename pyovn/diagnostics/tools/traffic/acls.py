@@ -30,7 +30,7 @@ _MATCH = re.compile(r"(?:reg8\[30\.\.31\] == (\d) && )?(?:reg0\[(\d+)\] == 1 && 
 _MAY_OPEN_CONNECTION = "7"
 _VERDICT = re.compile(r"reg8\[(1[678])\] = 1;")
 _ACTIONS = {"16": "allow", "17": "drop", "18": "reject"}
-_LOG = re.compile(r'log\((?:name="(.*)", )?severity=')
+_LOG = re.compile(r'log\(name="(.*)", severity=')
 
 
 class _Rule(NamedTuple):
@@ -112,7 +112,7 @@ class Acls:
         elif flow := self._flows_by_hint.get(owner.ident):
             rule = _rule_of_flow(flow)
             logged = _LOG.match(flow.actions)
-            name = logged[1] or "" if logged else ""
+            name = logged[1] if logged else ""
             description = ""
         else:
             return None

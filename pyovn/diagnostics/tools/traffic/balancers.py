@@ -24,7 +24,7 @@ _IS_NEW = re.compile(r"(?<!!)ct\.new")
 _ADDRESS = re.compile(r"ip[46]\.dst == (\S+)")
 _PORT_IN_HEADER = re.compile(r"(tcp|udp|sctp)\.dst == (\S+)")
 _PORT_IN_REGISTER = re.compile(r"reg1\[16\.\.23\] == (\d+) && reg1\[0\.\.15\] == (\S+)")
-"""Since OVN 25.03, the protocol and the port are taken from conntrack."""
+"""Newer releases of OVN take the protocol and the port from conntrack."""
 _PROTOCOLS = {"6": "tcp", "17": "udp", "132": "sctp"}
 _REMEMBERED_BACKEND = re.compile(r"backends=([^;)]+)")
 _AFFINITY_PRIORITY = 150
