@@ -6,9 +6,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pyovn.controller.binding.ha import has_yielded, is_yielding
 from pyovn.controller.binding.ports import Binding
 from pyovn.controller.facts import Contested, Fact
+from pyovn.controller.gateway.settings import is_in_use
 from pyovn.controller.ofctrl.installed import OpenFlowSession
 from pyovn.core.machine import NEVER
 from pyovn.logical.hosts import GATEWAY_TYPES
@@ -44,19 +44,17 @@ class Claims:
                 continue
             if binding.taken and self._awaits_switch(binding.port, waited_since.get(binding.port, now), now):
                 continue
-            if binding.taken and now < last + MEMORY_S:
+            if binding.taken and now < last + MEMORY_S and not self._may_be_yielded(binding.port):
                 self._report(binding.port)
             if binding.chassis is not None:
                 self._at[binding.port] = now
             allowed.append(binding)
         return allowed
 
-    def _is_yielded(self, port: str) -> bool:
-        """Whether a port is a gateway port that this host or its holder has given up. Nobody contests such a port."""
+    def _may_be_yielded(self, port: str) -> bool:
+        """Whether a port is one that gateways yield to each other. It can move back and forth without a dispute."""
         row = self._db.get(sb.PortBinding, port)
-        if row is None or row.type not in GATEWAY_TYPES:
-            return False
-        return is_yielding(self._db) or has_yielded(self._db, row.chassis or "")
+        return row is not None and row.type in GATEWAY_TYPES and is_in_use(self._db)
 
     def _awaits_switch(self, port: str, since: float, now: float) -> bool:
         """Whether taking a gateway port must wait for a sign of life from ovs-vswitchd.
@@ -72,10 +70,8 @@ class Claims:
         return True
 
     def _forget(self, now: float) -> None:
-        """Discard the claims that are older than `MEMORY_S` or were yielded, and stop reporting their ports as
-        contested.
-        """
-        for port in [port for port, at in self._at.items() if at + MEMORY_S <= now or self._is_yielded(port)]:
+        """Discard claims older than `MEMORY_S`, and stop reporting their ports as contested."""
+        for port in [port for port, at in self._at.items() if at + MEMORY_S <= now]:
             del self._at[port]
             known = self._db.get(Contested, port)
             self._db.feed([Fact(Contested, port, known, None)] if known else [])

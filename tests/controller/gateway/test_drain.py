@@ -58,6 +58,16 @@ def test_quick_moves_are_not_taken_for_a_dispute():
     assert "at once" not in site.log("gw1") + site.log("gw2")
 
 
+def test_gateways_that_each_see_an_outdated_signal_do_not_fight_without_a_pause():
+    site = Site("ovn-uplink-failover=true")
+    before = site.claims()
+    for host, tunnel in (("gw2", "ovn-gw1-0"), ("gw1", "ovn-gw2-0")):
+        signal = "bfd_status:remote_diagnostic='\"Concatenated Path Down\"'"
+        site.net.must(host, f"ovs-vsctl --no-wait set Interface {tunnel} {signal}")
+    site.net.wait(1)
+    assert 0 < site.claims() - before <= 2
+
+
 def test_of_two_simultaneous_drains_only_one_succeeds():
     site = Site()
     site.add_second_router("gw2", "gw1")
