@@ -30,6 +30,7 @@ from pyovn.northd.writer import Writer
 from pyovn.ovsdb.bulk import BULK, gc_paused
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.missing_columns import MissingColumns
+from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.row import tables_of
 from pyovn.ovsdb.store import Store, differences
 from pyovn.query import Engine
@@ -314,10 +315,16 @@ class Northd:
                 self.db.feed([Fed(WithdrawnTag, port, old, new)])
 
     def _may_follow(self) -> bool:
-        """Whether to compile on standby. That begins once both databases have been read."""
+        """Whether to compile on standby. That begins once both databases have been read, and the lock is refused.
+
+        An instance that is about to get the lock would compile twice, first without the numbers that it must assign.
+        """
         if self.paused or self.pause_reasons:
             return False
-        return self._compilation is not None or (self.nb.connected and self.sb.connected)
+        if self._compilation is not None:
+            return True
+        may_get_lock = isinstance(self.sb, Replica) and self.sb.awaits_lock_reply
+        return self.nb.connected and self.sb.connected and not may_get_lock
 
     def _follow(self, now: float) -> None:
         """Take one step of a standby's round, and begin a round if the databases have changed."""

@@ -9,14 +9,17 @@ from collections import Counter
 import pytest
 
 from pyovn.northd.allotted import PortKey
+from pyovn.northd.northd import LOCK, Northd
 from pyovn.northd.southbound import flow_table, reconcile
 from pyovn.northd.southbound.reconcile import uuid_of_text
+from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Update, by_uuid
 from pyovn.schemas import nb, sb
 from tests.northd.differential import dump_of
 from tests.northd.random_rows import RandomRows
 from tests.northd.stores import restart_differences
 from tests.northd.test_incremental import claim, started
+from tests.ovsdb.wires import Wire, empty_database, new_server
 
 SEEDS = range(int(os.environ.get("PYOVN_SEEDS", "4")))
 
@@ -188,3 +191,25 @@ def test_any_moves_of_the_lock_end_as_a_fresh_compilation(seed, monkeypatch):
             standby = pair.hand_over(standby)
             assert not is_complete or pair.northd.transactions == transactions
             assert not restart_differences(pair)
+
+
+@pytest.mark.parametrize("is_lock_free", [True, False])
+def test_new_instance_compiles_only_after_the_reply_to_its_lock_request(is_lock_free):
+    pair = started()
+    add_tenant(pair, 1)
+    servers = {"unix:sb": new_server(empty_database(sb))}
+    if not is_lock_free:
+        Wire(Replica(sb, ["unix:sb"], lock=LOCK), servers, port=2000).run()
+    wire = Wire(Replica(sb, ["unix:sb"]), servers)
+    wire.run()
+    machine = Northd(pair.another_northd().nb, wire.replica)
+
+    wire.replica.want_lock(LOCK)
+    catch_up(machine)
+    assert not machine.db.looks
+
+    for _ in range(2):
+        wire.run()
+        machine.tick(0.0)
+    assert machine.is_active is is_lock_free
+    assert machine.db.looks

@@ -171,6 +171,11 @@ class Replica:
         return self.lock is None or self._owns_lock
 
     @property
+    def awaits_lock_reply(self) -> bool:
+        """Whether the server has yet to say if the requested lock is free."""
+        return self._on_lock in self._replies.values()
+
+    @property
     def conditions_applied(self) -> bool:
         """Whether the copy reflects the latest conditions."""
         return self._watching and all(monitor.conditions_applied for monitor in self._monitors)
