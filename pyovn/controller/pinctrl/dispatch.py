@@ -94,6 +94,10 @@ class Dispatcher:
 
     def __init__(self, db: Engine) -> None:
         self.counters = Counters()
+        self.awaits_flows = False
+        """Whether a flow update is unfinished. Announcements wait for it: they need the flows of a port that has just
+        moved here, and are repeated only after seconds.
+        """
         self._db = db
         self._announcer = GarpSender(db)
         self._asker = NextHopResolver(db)
@@ -192,8 +196,9 @@ class Dispatcher:
         return min(next_expiry(self._buffers), *(service.due() for service in self._periodic_services()))
 
     def _periodic_services(self) -> tuple[PeriodicService, ...]:
-        speakers = (self._announcer, self._asker, self._sessions, self._prober, self._advertiser, self._snooper)
-        return (*speakers, self._refresher, self._delegations, self._claims)
+        speakers = (self._asker, self._sessions, self._prober, self._advertiser, self._snooper)
+        services = (*speakers, self._refresher, self._delegations, self._claims)
+        return services if self.awaits_flows else (self._announcer, *services)
 
     def messages(self) -> list[Message]:
         """Take the OpenFlow messages that are waiting to be sent to ovs-vswitchd."""

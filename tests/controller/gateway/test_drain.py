@@ -165,3 +165,13 @@ def test_lab_drains_a_gateway_only_with_the_option():
     with pytest.raises(Failed, match="gw1 has yielded"):
         net.drain("gw2", gateway=True)
     assert net.vms["db1"].host == "gw2"
+
+
+def test_successor_announces_the_routers_only_when_it_has_their_flows(monkeypatch):
+    """The flows of many routers take several ticks. Until then, a GARP would leave with the host's own MAC address."""
+    site = Site()
+    site.set("ovn-chassis-mac-mappings=outside:02:00:00:00:ee:02", "gw2")
+    site.settle()
+    monkeypatch.setattr("pyovn.controller.controller.UNITS_A_TURN", 1)
+    (lost_s,) = site.lost(5, lambda: site.set(DRAIN, "gw1"), INBOUND)
+    assert site.holder() == "gw2" and lost_s <= MOVE_S
