@@ -45,3 +45,18 @@ def test_bounded_growth_passes(gain):
 )
 def test_leak_is_named(gain, complaint):
     assert complaints(**gain)[0].startswith(complaint)
+
+
+@pytest.mark.parametrize(
+    ("entries", "is_leak"),
+    [(lambda number: 900 + 100 * (number % 3), False), (lambda number: 900 + 10 * number, True), (lambda _: 1, True)],
+    ids=["entries come and go", "entries add up", "one buffer"],
+)
+def test_rising_bytes_are_a_leak_unless_the_entries_come_and_go(entries, is_leak):
+    history = History()
+    for number in range(SAMPLES):
+        sizes = Counter(routes=60_000 + 4_000 * number)
+        history.censuses.append(Census(30 * MB, 30 * MB, 30 * MB, 0, sizes, Counter(routes=entries(number))))
+        history.resident.append(30 * MB)
+        history.descriptors.append(20)
+    assert bool(list(history.complaints())) is is_leak

@@ -109,8 +109,16 @@ class History:
             if owner in BOUNDED:
                 if max(sizes) > MAX_BOUNDED_BYTES:
                     yield f"{owner} exceeded the bound: {max(sizes)} bytes"
-            elif _leaks(quarters := _quarters(sizes), OWNER_BYTES):
+            elif _leaks(quarters := _quarters(sizes), OWNER_BYTES) and not self._has_emptied_again(owner):
                 yield f"{owner} grows: {list(map(min, quarters))} bytes"
+
+    def _has_emptied_again(self, owner):
+        """Whether an owner has had fewer entries in the last quarter than in the second.
+
+        A dictionary keeps the room for its former entries, so its bytes rise in steps while its contents come and go.
+        """
+        quarters = _quarters([census.entries[owner] for census in self.censuses])
+        return min(quarters[3]) < max(quarters[1])
 
     def _in_use_without_bounded(self):
         return [census.in_use - bounded for census, bounded in zip(self.censuses, self._bounded())]
