@@ -6,7 +6,7 @@ It needs root, and runs two gateways and a compute host in network namespaces, w
 `PYOVN_REFERENCE` names upstream's directory, a second run has upstream's daemons, apart from the gateways'
 ovn-controller. An outage is the longest time between two answers of a UDP flow, which asks every 20 ms, through any of
 up to four routers. The two directions are measured separately, because outbound packets also show the physical network
-where the router is now.
+where the router is now. The standby's CPU time also includes the work after the outage, such as repeated GARPs.
 """
 
 from __future__ import annotations
@@ -24,6 +24,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
+
+from host import cpu_s
 
 from tests.clouds.probes import Stream
 from tests.clouds.site import UPLINK
@@ -46,6 +48,11 @@ class Fault(NamedTuple):
     cause: Callable[[Gateways], AbstractContextManager[None]]
 
 
+class Move(NamedTuple):
+    outage_s: float
+    standby_cpu_s: float
+
+
 FAULTS = (
     Fault("Lost carrier", {FAILOVER: "true"}, lambda net: net.fabric.cut_off(net.first, "public")),
     Fault("Silent next hop", {PROBE: next_hop(4)}, lambda net: net.fabric.wrong_vlan(net.first, "public")),
@@ -59,7 +66,11 @@ def streams_of(net: Gateways, direction: str) -> list[Stream]:
     return [Stream(vm, UPLINK, "udp/5000", INTERVAL_S) for vm in net.vms.values()]
 
 
-def outage_s(net: Gateways, fault: Fault, direction: str) -> float:
+def standby_cpu_s(net: Gateways) -> float:
+    return sum(cpu_s(net.standby.pid_of(daemon)) for daemon in ("ovn-controller", "ovs-vswitchd"))
+
+
+def suffer(net: Gateways, fault: Fault, direction: str) -> Move:
     """Cause a fault, and bring the first gateway back afterwards."""
     for key, value in fault.settings.items():
         net.configure(key, value)
@@ -68,22 +79,24 @@ def outage_s(net: Gateways, fault: Fault, direction: str) -> float:
         # The fault may come at any time between two probes.
         time.sleep(CALM_S + random.random())
         began = time.monotonic()
+        cpu_before_s = standby_cpu_s(net)
         with fault.cause(net):
             time.sleep(HELD_S)
             net.await_claims_by(net.standby)
             for stream in streams:
                 stream.await_answer()
-            longest = max(stream.longest_silence_s(began) for stream in streams)
+            outage_s = max(stream.longest_silence_s(began) for stream in streams)
+            move = Move(outage_s, standby_cpu_s(net) - cpu_before_s)
 
     # Without its settings, the gateway returns at once.
     for key in fault.settings:
         net.configure(key, None)
     net.await_service_by(net.first)
-    return longest
+    return move
 
 
 def measure(upstream: Path | None, count: int, rounds: int) -> dict[str, list[float]]:
-    outages = defaultdict(list)
+    figures = defaultdict(list)
     with running_gateways(upstream) as net:
         for gateway in net.gateways if upstream else ():
             replace_controller(gateway)
@@ -96,8 +109,10 @@ def measure(upstream: Path | None, count: int, rounds: int) -> dict[str, list[fl
         for _ in range(rounds):
             for direction in ("inbound", "outbound"):
                 for fault in FAULTS:
-                    outages[f"{fault.name}, {direction}"].append(outage_s(net, fault, direction))
-    return outages
+                    move = suffer(net, fault, direction)
+                    figures[f"{fault.name}, {direction}"].append(move.outage_s)
+                    figures["Standby's CPU time"].append(move.standby_cpu_s)
+    return figures
 
 
 def main() -> None:
@@ -118,7 +133,7 @@ def main() -> None:
     for name, upstream in installations.items():
         if options.of not in (None, name):
             continue
-        print(f"Routers: {options.routers}. Outage in seconds among {name}'s daemons, as median and range:", flush=True)
+        print(f"Routers: {options.routers}. Seconds among {name}'s daemons, as median and range:", flush=True)
         for title, seconds in sorted(measure(upstream, options.routers, options.rounds).items()):
             print(f"  {title:28}{statistics.median(seconds):5.2f} ({min(seconds):.2f}-{max(seconds):.2f})", flush=True)
 
