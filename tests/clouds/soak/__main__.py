@@ -18,7 +18,15 @@ from tests.clouds.site import isolated_site
 from tests.clouds.soak import checks
 from tests.clouds.soak.churn import Churn
 from tests.clouds.soak.cloud import FORBIDDEN_PORT, Cloud
-from tests.clouds.soak.faults import FAULTS, OUT_S, UNNOTICED_S, swap_with, upgrade_from
+from tests.clouds.soak.faults import (
+    FAULTS,
+    FAULTS_OF_OURS,
+    FAULTS_OF_UPSTREAM,
+    OUT_S,
+    UNNOTICED_S,
+    swap_with,
+    upgrade_from,
+)
 from tests.clouds.soak.growth import Growth
 from tests.clouds.soak.traffic import Traffic
 from tests.waiting import eventually
@@ -156,7 +164,7 @@ def schedule(random, faults, seconds):
 
 
 def chosen_faults(options):
-    faults = list(FAULTS)
+    faults = [*FAULTS, *(FAULTS_OF_UPSTREAM if options.upstream else FAULTS_OF_OURS)]
     for fault_with, directory, option in (
         (upgrade_from, options.previous, "--previous"),
         (swap_with, options.reference, "--reference"),

@@ -80,7 +80,10 @@ class Guest(Machine):
 
 
 class Cloud:
-    """`upstream` is the directory of upstream's installation, if its daemons are to run instead of ours."""
+    """`upstream` is the directory of upstream's installation, if its daemons are to run instead of ours.
+
+    Our gateways yield when an uplink fails.
+    """
 
     def __init__(self, site, upstream):
         self.site = site
@@ -94,6 +97,10 @@ class Cloud:
         self.nodes = [*self.cluster.members, *self.hosts]
         if upstream:
             site.outside.complete_checksums("public")
+        else:
+            for gateway in (self.gateway, self.steady_gateway):
+                gateway.configure("ovn-uplink-failover", "true")
+                gateway.configure("ovn-uplink-probe", f"public:{UPLINK},public:{UPLINK6}")
         self.guests = {}
         self._timed_changes = 0
         self._dhcp = {subnet: self._create_dhcp(subnet) for subnet in SUBNETS}

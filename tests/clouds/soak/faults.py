@@ -17,6 +17,8 @@ HELD_S = 15
 RESTART_S = 2
 UNNOTICED_S, RESTARTED_S, FAILOVER_S, OUT_S = 3, 10, 15, 2 * HELD_S + 10
 """Bounds of an outage. TCP doubles its pause after each loss, so its outage can be twice as long as the network's."""
+YIELDED_S, PROBED_S = 4, 10
+"""The same for a gateway that yields, after a lost carrier and after missed probes."""
 
 
 class Fault(NamedTuple):
@@ -106,6 +108,32 @@ def _cut(cloud, machine, *segments):
     return cloud.site.fabric.cut_off(machine, *segments)
 
 
+def _await_return(gateway):
+    """Wait until the uplink has proved stable, so that the return counts as a part of the fault."""
+    eventually(lambda: not gateway.gateway_status()["is_yielding"])
+
+
+@contextmanager
+def _uplink_cut(cloud):
+    with _cut(cloud, cloud.gateway, "public"):
+        yield
+    _await_return(cloud.gateway)
+
+
+@contextmanager
+def _wrong_vlan(cloud):
+    with cloud.site.fabric.wrong_vlan(cloud.gateway, "public"):
+        yield
+    _await_return(cloud.gateway)
+
+
+@contextmanager
+def _drained(cloud):
+    cloud.gateway.sh("pyovn drain")
+    yield
+    cloud.gateway.sh("pyovn undrain")
+
+
 FAULTS = (
     Fault("Southbound leader killed", lambda cloud: _servers_killed([cloud.cluster.leader("sb")], "sb"), HELD_S),
     Fault("Northbound leader killed", lambda cloud: _servers_killed([cloud.cluster.leader("nb")], "nb"), HELD_S),
@@ -139,7 +167,6 @@ FAULTS = (
     Fault("Host's switch stopped", lambda cloud: _stopped(cloud.host, "ovs-vswitchd"), HELD_S, OUT_S, OUT_S),
     Fault("Host's daemons restarted", lambda cloud: _upgraded(cloud.host), 0, RESTARTED_S, RESTARTED_S),
     Fault("Gateway cut off", lambda cloud: _cut(cloud, cloud.gateway), HELD_S, FAILOVER_S, FAILOVER_S),
-    Fault("Gateway's uplink cut", lambda cloud: _cut(cloud, cloud.gateway, "public"), HELD_S, OUT_S, OUT_S),
     Fault(
         "Gateway's `ovn-controller` killed",
         lambda cloud: _killed_on_host(cloud.gateway, "ovn-controller"),
@@ -163,6 +190,15 @@ FAULTS = (
     Fault("Gateway's daemons restarted", lambda cloud: _upgraded(cloud.gateway), 0, RESTARTED_S, RESTARTED_S),
     Fault("Logs rotated", _logs_rotated, 0),
 )
+FAULTS_OF_OURS = (
+    Fault("Gateway's uplink cut", _uplink_cut, HELD_S, YIELDED_S, YIELDED_S),
+    Fault("Gateway's uplink on a wrong VLAN", _wrong_vlan, HELD_S, PROBED_S, PROBED_S),
+    Fault("Gateway drained", _drained, HELD_S),
+)
+FAULTS_OF_UPSTREAM = (
+    Fault("Gateway's uplink cut", lambda cloud: _cut(cloud, cloud.gateway, "public"), HELD_S, OUT_S, OUT_S),
+)
+"""Upstream's gateway keeps its routers."""
 
 
 def upgrade_from(previous):
