@@ -7,6 +7,8 @@ most that interval.
 
 While BFD is down between gateways, a backup also announces the router's addresses, and the physical switches follow it.
 So the announcements restart when a *rival* disappears: another chassis that may have announced the same address.
+On a gateway that may yield, they also restart when a rival appears. A standby that is cut off loses its BFD sessions
+one by one, so it can announce the addresses once before it knows that it is alone.
 
 An announcement is a broadcast, which ovs-vswitchd copies to each local port. If all these ports announce themselves at
 once, as after a reboot, the work would be quadratic. So announcements above a rate limit go only to the physical
@@ -23,7 +25,7 @@ from pyovn.controller.binding.ha import is_alive, members_of
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local, peer_of, port_ref
 from pyovn.controller.binding.ports import is_active, is_here, is_main
 from pyovn.controller.host.chassis import chassis_ref
-from pyovn.controller.host.settings import setting
+from pyovn.controller.host.settings import may_yield, setting
 from pyovn.controller.physical.neighbors import RouterLink, routers_of
 from pyovn.controller.physical.ports import L3GATEWAY, PATCH, VIF, localnet_of
 from pyovn.controller.pinctrl.frame import ARP, ethernet
@@ -222,8 +224,12 @@ class GarpSender:
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The announcements that are due."""
-        for of, _, _ in self._db.take(RIVALS).lost:
+        rivals = self._db.take(RIVALS)
+        for of, _, _ in rivals.lost:
             self._timers.start_again(of, now)
+        for of, _, has_claimed in rivals.gained:
+            if not has_claimed and may_yield(self._db):
+                self._timers.start_again(of, now)
         for of, times in self._timers.pop_expired(now):
             yield announcement(of, floods=self._may_flood(now))
             limit, for_ever = longest_wait(self._db)

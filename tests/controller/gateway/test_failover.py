@@ -11,6 +11,7 @@ from tests.controller.gateway.site import (
     OUT,
     OWN_OUT,
     PROBE,
+    SECOND_INBOUND,
     SECOND_OUT,
     Path,
     Site,
@@ -348,3 +349,14 @@ def test_wrong_entry_is_reported(value, complaint):
     site.net.wait(1)
     assert complaint in site.net.must("c1", "pyovn problems")
     assert site.holder() == "gw1"
+
+
+@pytest.mark.parametrize("delay_s", [0, 0.3, 0.6])
+def test_standby_that_is_cut_off_does_not_keep_the_inbound_traffic(delay_s):
+    """The delay decides which of the standby's BFD sessions ends first."""
+    site = Site(FAILOVER, hosts=THREE_GATEWAYS, db1="c1")
+    site.add_second_router("gw1", "gw3", "gw2")
+    site.net.wait(30 + delay_s)
+    site.net.cable("gw3", "down")
+    site.net.wait(10)
+    assert site.lost(1, None, SECOND_INBOUND) == [0]
