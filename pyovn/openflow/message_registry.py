@@ -4,7 +4,7 @@
 
 A declaration gives the class, a function that formats it as text, and its wire forms. A form's name is printed, and
 also selects its header: `OFPT_`, `NXT_` and `ONFT_` are standard, Nicira and ONF messages; `…ST_` are their multipart
-requests and replies.
+requests and replies. `PYT_` are pyovn's own.
 """
 
 from __future__ import annotations
@@ -31,12 +31,14 @@ _TWO_WORDS = Struct(">II")
 _TWO_SHORTS = Struct(">HH")
 _VENDOR_MESSAGE = 4
 _VENDOR_MULTIPART = 0xFFFF
-_VENDORS = {"OF": 0, "NX": NICIRA, "ON": ONF}
+PYOVN = 0x027079
+"""The experimenter id of pyovn's own messages. It is a locally administered OUI, which no vendor can have."""
+_VENDORS = {"OF": 0, "NX": NICIRA, "ON": ONF, "PY": PYOVN}
 
 FAMILIES = (
     "session", "errors", "flow_mods", "flow_stats", "ports", "switch", "packets", "bundles", "groups", "meters",
     "controllers", "tables", "table_features", "port_stats", "queues", "monitors", "tunnel_options", "conntrack",
-    "ipfix",
+    "ipfix", "connection_records",
 )  # fmt: skip
 """The modules of `messages`. To decode an unknown message type, they are imported in this order until one
 declares it.

@@ -7,7 +7,7 @@ closes devices as the requests in `Ofproto.effects` ask. It may delay `put` and 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from enum import IntFlag, auto
 from typing import NamedTuple, Protocol
 
@@ -72,11 +72,44 @@ class ZoneLimit(NamedTuple):
     connections: int
 
 
+PAGE_RECORDS = 1024
+
+
+class Page(NamedTuple):
+    """A part of a table's connections, of about `PAGE_RECORDS`."""
+
+    records: list[bytes]
+    position: int
+    """The start of the next part; 0 after the last one."""
+
+
+class ConnectionRecords(Protocol):
+    """Reads and writes connections as the records of `packet/connection_record.py`.
+
+    A write concerns only an established connection whose record is the same, with its mark and label.
+    """
+
+    def lasting(self, zones: Collection[bytes], position: int, now: float) -> Page:
+        """The established TCP connections and the UDP streams of some zones, which are given as in a record."""
+
+    def add(self, record: bytes, timeout_s: int, now: float) -> bool:
+        """Returns False if a tuple is in use, or if the zone or the table has no room."""
+
+    def renew(self, record: bytes, timeout_s: int, now: float) -> bool:
+        """Restart a connection's timeout; returns whether it exists."""
+
+    def remove(self, record: bytes, now: float) -> None: ...
+
+
 class Connections(Protocol):
     """A datapath's connection tracking.
 
     Walks over the table are generators, which pause after at most a few milliseconds of work.
     """
+
+    @property
+    def records(self) -> ConnectionRecords | None:
+        """None for the kernel module, whose table ovn-controller reaches itself."""
 
     def dump(self, zone: int | None, now: float) -> Iterator[Connection | None]:
         """The connections of a zone, or of all. The caller may pause at each None."""

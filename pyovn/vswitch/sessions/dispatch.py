@@ -21,7 +21,16 @@ from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import Message
 from pyovn.vswitch.datapath import rounds
 from pyovn.vswitch.model.ofproto import Ofproto, has_few_megaflows
-from pyovn.vswitch.sessions import bundles, monitors, option_table, packets, settings, statistics, tables
+from pyovn.vswitch.sessions import (
+    bundles,
+    connection_records,
+    monitors,
+    option_table,
+    packets,
+    settings,
+    statistics,
+    tables,
+)
 from pyovn.vswitch.sessions.notices import flows_changed, follow_listeners, release_packet_ins
 from pyovn.vswitch.sessions.session import Agent, Call, Handlers, LongRequest, Session
 
@@ -52,6 +61,7 @@ HANDLERS: Handlers = {
     **tables.HANDLERS,
     **monitors.HANDLERS,
     **option_table.HANDLERS,
+    **connection_records.HANDLERS,
 }
 
 

@@ -7,16 +7,20 @@ connections.
 
 from __future__ import annotations
 
+import sys
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import compress, count
 from mmap import mmap
 
 from pyovn.ebpf.language import Atomic, Struct, offsetof, sizeof
 from pyovn.openflow.message import CtFlush
+from pyovn.packet import connection_record
+from pyovn.packet.connection_record import ZONE
 from pyovn.packet.flow import ICMP, ICMPV6, TCP
 from pyovn.runtime.linux import bpf
 from pyovn.runtime.linux.bpf_loader import SharedArray, fence
+from pyovn.vswitch.conntrack.copies import LASTING_STAGES, entry_of
 from pyovn.vswitch.conntrack.entry import CtEntry, copy_conversation
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.conntrack.selection import matches
@@ -28,12 +32,15 @@ from pyovn.vswitch.datapath.ebpf.program.index import NUMBER, scaled
 from pyovn.vswitch.datapath.ebpf.program.key import Label, Tuple
 from pyovn.vswitch.datapath.ebpf.program.nat import nat_bits
 from pyovn.vswitch.datapath.ebpf.program.stages import timeouts_of
-from pyovn.vswitch.datapath.ebpf.program.upkeep import ADOPT, END, FIND, SLOTS_AT_ONCE, Request, Term
-from pyovn.vswitch.datapath.interface import Connection, DatapathError, ZoneLimit
+from pyovn.vswitch.datapath.ebpf.program.upkeep import ADD, ADOPT, END, FIND, RENEW, SLOTS_AT_ONCE, Request, Term
+from pyovn.vswitch.datapath.interface import PAGE_RECORDS, Connection, DatapathError, Page, ZoneLimit
 from pyovn.vswitch.datapath.python.provider import describe
 
 SLOT_SIZE = sizeof(connections.Connection)
 _EXISTS_AT = offsetof(connections.Connection, "exists")
+_RECORD_AT = offsetof(connections.Connection, "tuples")
+_FIRST_VALUE = (offsetof(Request, "terms") + offsetof(Term, "value")) // 8
+_WORDS_OF_A_TERM = sizeof(Term) // 8
 _RUNS_AT_ONCE, _DECODED_AT_ONCE = 8, 100
 """The maximum work before yielding to the event loop: runs of the eBPF program `upkeep`, and connections decoded into
 Python objects.
@@ -90,13 +97,80 @@ class KernelConnections:
         return range(self._slots.length if zone is None or self._zones[zone].count.value else 0)
 
     def has(self, key: Key, now: float) -> bool:
-        ends = _tuple(key)
+        return self._slot_with(_tuple(key), now) is not None
+
+    def _slot_with(self, ends: Tuple, now: float) -> int | None:
+        """The slot of the connection that has a tuple in either direction."""
         bucket = self._index[scaled(connections.digest_of(ends, self._settings.secret), self._index.length)]
-        places = (entry.value & NUMBER for entry in bucket.entries if entry.value)
-        found = ((self._slots[place >> 1], place & 1) for place in places)
-        return any(
-            stored.tuples[direction] == ends and stored.state.value > now * SECOND for stored, direction in found
-        )
+        for entry in bucket.entries:
+            if not entry.value:
+                continue
+            slot, direction = divmod(entry.value & NUMBER, 2)
+            stored = self._slots[slot]
+            if stored.tuples[direction] == ends and stored.state.value > now * SECOND:
+                return slot
+        return None
+
+    # The `ConnectionRecords` interface
+
+    @property
+    def records(self) -> KernelConnections:
+        return self
+
+    def lasting(self, zones: Collection[bytes], position: int, now: float) -> Page:
+        """A position is the number of the next slot."""
+        memory = self._slots.memory
+        length = self._slots.length
+        requests = [_lasting_request(stage, now, length) for stage in LASTING_STAGES]
+        records = []
+        for _ in range(_RUNS_AT_ONCE):
+            for request in requests:
+                request.first = position
+                for slot in self._run(request):
+                    start = slot * SLOT_SIZE + _RECORD_AT
+                    record = memory[start : start + connection_record.SIZE]
+                    if record[ZONE] in zones:
+                        records.append(record)
+            position += SLOTS_AT_ONCE
+            if position >= length:
+                return Page(records, 0)
+            if len(records) >= PAGE_RECORDS:
+                break
+        return Page(records, position)
+
+    def add(self, record: bytes, timeout_s: int, now: float) -> bool:
+        zone = self._zones[connection_record.zone_of(record)]
+        limit = zone.limit - 1 if zone.limit else self._settings.default_zone_limit
+        if limit and zone.count.value >= limit:
+            return False
+        request = Request(task=ADD)
+        values = memoryview(request).cast("B").cast("q")[_FIRST_VALUE::_WORDS_OF_A_TERM]
+        values[:] = memoryview(bytes(_slot(entry_of(record, now, timeout_s)))).cast("q")
+        return bool(self._run(request))
+
+    def renew(self, record: bytes, timeout_s: int, now: float) -> bool:
+        request = self._request_for(RENEW, record, now)
+        if request is None:
+            return False
+        request.since = int((now + timeout_s) * SECOND)
+        return bool(self._run(request))
+
+    def remove(self, record: bytes, now: float) -> None:
+        if request := self._request_for(END, record, now):
+            self._run(request)
+
+    def _request_for(self, task: int, record: bytes, now: float) -> Request | None:
+        """A request for the connection that has exactly this record, and is established; None if there is none."""
+        slot = self._slot_with(Tuple.from_buffer_copy(record), now)
+        if slot is None:
+            return None
+        start = slot * SLOT_SIZE + _RECORD_AT
+        stage = self._slots[slot].state.value & STAGE
+        if stage not in LASTING_STAGES or self._slots.memory[start : start + connection_record.SIZE] != record:
+            return None
+        request = Request(first=slot, last=slot, task=task, until=BUSY - 1, count=1)
+        request.terms[0] = Term(0, STAGE, stage)
+        return request
 
     def flush(self, request: CtFlush) -> Iterator[None]:
         ending = _request(END, request)
@@ -204,6 +278,15 @@ def _request(task: int, wanted: CtFlush, since: float = 0.0) -> Request:
     terms = [Term(word, bits, number & bits) for word, (bits, number) in words if bits]
     request = Request(task=task, since=int(since * SECOND), until=BUSY - 1, count=len(terms))
     request.terms[: len(terms)] = terms
+    return request
+
+
+def _lasting_request(stage: int, now: float, slots: int) -> Request:
+    """The request that finds the assured connections in a stage."""
+    word, byte = divmod(offsetof(connections.Connection, "is_assured"), 8)
+    assured = int.from_bytes(bytes(byte) + b"\1" + bytes(7 - byte), sys.byteorder)
+    request = Request(last=slots - 1, task=FIND, since=int(now * SECOND), until=BUSY - 1, count=2)
+    request.terms[:2] = [Term(0, STAGE, stage), Term(word, assured, assured)]
     return request
 
 

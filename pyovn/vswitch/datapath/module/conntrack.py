@@ -172,6 +172,8 @@ def _deletion(found: Mapping[int, bytes]) -> Request:
 class KernelConnections:
     """The `Connections` interface for Linux's connection tracking. Zone 0 is shared with the host."""
 
+    records = None
+
     def __init__(self, families: Families) -> None:
         self._families = families
         self._netfilter = Channel(_NETLINK_NETFILTER)

@@ -21,6 +21,7 @@ from pyovn.vswitch.datapath.interface import Connection, Status, Usage, ZoneLimi
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.packet import DpPacket
 from pyovn.vswitch.datapath.python import forward
+from pyovn.vswitch.datapath.python.records import UserspaceRecords
 from pyovn.vswitch.datapath.python.state import DatapathState, PortCache
 from pyovn.vswitch.effects import CloseUdp, OpenUdp
 from pyovn.vswitch.model.port import BridgePort
@@ -110,6 +111,7 @@ class UserspaceConnections:
 
     def __init__(self, datapath: DatapathState) -> None:
         self._tracker = datapath.conntrack
+        self.records = UserspaceRecords(self._tracker)
 
     def dump(self, zone: int | None, now: float) -> Iterator[Connection | None]:
         """Yield the connections oldest first, with None where the caller may pause."""

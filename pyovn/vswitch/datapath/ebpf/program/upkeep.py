@@ -1,12 +1,12 @@
-"""The eBPF program that ovs-vswitchd runs to find and delete connections, and to index the connections copied from an
-old table.
+"""The eBPF program that ovs-vswitchd runs to find, add, renew and delete connections, and to index the connections
+copied from an old table.
 """
 
 from __future__ import annotations
 
 from typing import Annotated
 
-from pyovn.ebpf.language import Array, Struct, coarse_ns, i64, separate, sizeof, u32, view
+from pyovn.ebpf.language import Array, Struct, coarse_ns, i64, offsetof, separate, sizeof, u32, view
 from pyovn.vswitch.datapath.ebpf.program import connections
 from pyovn.vswitch.datapath.ebpf.program.connections import (
     BUSY,
@@ -15,6 +15,7 @@ from pyovn.vswitch.datapath.ebpf.program.connections import (
     FREE,
     ORIGINAL,
     REPLY,
+    STAGE,
     Connection,
 )
 from pyovn.vswitch.datapath.ebpf.program.nat import has_new_source_port
@@ -23,9 +24,11 @@ from pyovn.vswitch.datapath.ebpf.program.skb import Skb
 _ROW = 64
 SLOTS_AT_ONCE = _ROW * _ROW
 WORDS = sizeof(Connection) // 8
-FIND, END, ADOPT = range(3)
+_LOCK_WORD = offsetof(Connection, "lock") // 8
+FIND, END, ADOPT, ADD, RENEW = range(5)
 """The values of `Request.task`. FIND lists the slots of matching connections. END also deletes them. ADOPT indexes the
-slots that ovs-vswitchd has written.
+slots that ovs-vswitchd has written. ADD inserts one connection, whose words are the values of the terms. RENEW lets the
+connection in the slot `first` expire at the time `since`, if it matches the terms.
 """
 
 
@@ -73,6 +76,12 @@ def upkeep(skb: Skb) -> int:
     request = REQUEST[0]
     now = coarse_ns()
     FOUND[0].count = 0
+    if request.task == ADD:
+        FOUND[0].count = _add(request, now)
+        return 0
+    if request.task == RENEW:
+        FOUND[0].count = _renew(request, now)
+        return 0
     for row in range(_ROW):
         _row(request, request.first + row * _ROW, now)
     return 0
@@ -128,17 +137,56 @@ def _adopt(slot: int, now: int) -> None:
     # Clear the lock, which may have been held when the old table was copied while packets used it.
     connection.lock.value = 0
     connection.is_listed = False
-    if (
-        connection.exists
-        and now < state < BUSY
-        and connections.claim(connection.tuples[ORIGINAL], 2 * slot, now) == CLAIMED
-    ):
-        if connections.claim(connection.tuples[REPLY], 2 * slot + REPLY, now) == CLAIMED:
-            connection.client = connections.client_of(connection.tuples[ORIGINAL])
-            connections.add_to_count(connection, 1)
-            if has_new_source_port(connection):
-                connections.list_source(slot)
-            return
-        connections.withdraw(connection.tuples[ORIGINAL], 2 * slot)
+    if connection.exists and now < state < BUSY and _index(slot, now):
+        return
     connection.exists = False
     connection.state.value = FREE
+
+
+@separate
+def _index(slot: int, now: int) -> bool:
+    """Add a slot's connection to the indexes and the counts. Returns False if one of its tuples is in use."""
+    connection = CONNECTIONS[slot]
+    if connections.claim(connection.tuples[ORIGINAL], 2 * slot, now) != CLAIMED:
+        return False
+    if connections.claim(connection.tuples[REPLY], 2 * slot + REPLY, now) != CLAIMED:
+        connections.withdraw(connection.tuples[ORIGINAL], 2 * slot)
+        return False
+    connection.client = connections.client_of(connection.tuples[ORIGINAL])
+    connections.add_to_count(connection, 1)
+    if has_new_source_port(connection):
+        connections.list_source(slot)
+    return True
+
+
+@separate
+def _add(request: Request, now: int) -> bool:
+    slot = connections.take_slot(now)
+    if slot == connections.NOWHERE:
+        return False
+    connection = CONNECTIONS[slot]
+    for word in range(WORDS):
+        # The state comes last, because it publishes the slot.
+        if word and word != _LOCK_WORD:
+            view(connection, _Words).at[word] = request.terms[word].value
+
+    original = connection.tuples[ORIGINAL]
+    if connections.has_share(original.zone, connections.client_of(original)) and _index(slot, now):
+        connection.state.change(BUSY, request.terms[0].value)
+        return True
+    connection.exists = False
+    connection.state.change(BUSY, FREE)
+    return False
+
+
+@separate
+def _renew(request: Request, now: int) -> bool:
+    connection = CONNECTIONS[request.first]
+    if not connections.lock(connection):
+        return False
+    state = connection.state.value
+    is_renewed = False
+    if now < state < BUSY and _meets_terms(request, connection):
+        is_renewed = connection.state.change(state, request.since & ~STAGE | state & STAGE)
+    connection.lock.release()
+    return is_renewed
