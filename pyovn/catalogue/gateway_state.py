@@ -24,6 +24,19 @@ class StayingPort(msgspec.Struct, frozen=True):
     """The reason why the port cannot move to another gateway; empty if none is known."""
 
 
+class CopyingState(msgspec.Struct, frozen=True, kw_only=True):
+    """The progress of `ovn-copy-connections`."""
+
+    originals: int
+    """The lasting connections of the routers that are active here."""
+    copies: int
+    refused: int
+    """The copies that were beyond a limit, or in conflict with another connection."""
+    zones_to_send: int
+    zones_to_receive: int
+    """The conntrack zones whose first copy is incomplete."""
+
+
 class GatewayState(msgspec.Struct, frozen=True, kw_only=True):
     is_drained: bool
     is_yielding: bool
@@ -38,6 +51,7 @@ class GatewayState(msgspec.Struct, frozen=True, kw_only=True):
     moving_ports: tuple[str, ...]
     """The ports that have left this host or come to it, and that their new gateway has not claimed yet."""
     vm_ports: int
+    copying: CopyingState | None = None
 
 
 def encode(state: GatewayState) -> str:

@@ -168,6 +168,10 @@ class RecoveringUplink(_Fact, frozen=True):
     """A gateway yields until its uplinks are stable."""
 
 
+class AwaitedCopies(_Fact, frozen=True):
+    """A gateway yields until it has copies of its routers' connections."""
+
+
 class SharedChassisName(_Fact, frozen=True):
     pass
 
@@ -202,6 +206,7 @@ HostFact = (
     | LostCarrier
     | SilentNextHop
     | RecoveringUplink
+    | AwaitedCopies
     | SharedChassisName
     | SharedRoutingTable
 )
@@ -209,7 +214,7 @@ HostFact = (
 
 def is_expected(fact: HostFact | None) -> bool:
     """Whether a state is intended, or ends by itself."""
-    return isinstance(fact, DrainedGateway | RecoveringUplink)
+    return isinstance(fact, DrainedGateway | RecoveringUplink | AwaitedCopies)
 
 
 def fix_for(fact: HostFact) -> Fix:
@@ -264,7 +269,7 @@ def fix_for(fact: HostFact) -> Fix:
             if card is None:
                 return command("ovs-vsctl", "list-br", advice="the network's bridge is missing")
             return command("ip", "link", "show", "dev", card, advice="and check its cable and the physical switch")
-        case RecoveringUplink():
+        case RecoveringUplink() | AwaitedCopies():
             return command("ovn-appctl", "-t", "ovn-controller", GATEWAY_STATUS, advice="the gateway returns by itself")
         case SilentNextHop():
             return command("pyovn", "doctor", "--probe", advice="it tests the next hops")

@@ -19,7 +19,7 @@ from pyovn.schemas.vswitch_settings import HostIds
 
 _OPTIONS_HELP = """\
 OPTIONS
-  -t, --timeout=SECS  wait at most this long (default: 60)
+  -t, --timeout=SECS  wait at most this long (default: 120)
   --json              print the gateway's final state as JSON
   -h, --help          display this help message
 """
@@ -44,7 +44,7 @@ OPTIONS = (Option("timeout", "required", short="t"), Option("json"), Option("hel
 DONE = 0
 UNFINISHED = 1
 FAILED = 2
-TIMEOUT_S = 60
+TIMEOUT_S = 120
 MAX_TIMEOUT_S = 3600
 REPLY_S = 10
 """The time for each reply of a daemon."""

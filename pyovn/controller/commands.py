@@ -104,7 +104,9 @@ def _flow_counts(machine: Controller) -> str:
 
 def _gateway_status(machine: Controller) -> str:
     has_database = machine.sb.store.connected
-    state = report.gateway_state(machine.db, has_database=has_database, has_flows=machine.has_installed_flows)
+    state = report.gateway_state(
+        machine.db, machine.copier.state(), has_database=has_database, has_flows=machine.has_installed_flows
+    )
     return gateway_state.encode(state)
 
 

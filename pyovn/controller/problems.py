@@ -19,8 +19,17 @@ from pyovn.controller.binding.ports import VIF, is_here, place_here
 from pyovn.controller.evpn.switches import SWITCHES, config_of, local_address, parse_local_address
 from pyovn.controller.evpn.tunnels import udp_port
 from pyovn.controller.evpn.vteps import UDP_PORTS, Vtep
-from pyovn.controller.facts import IPSEC_MONITOR, SWITCH, Contested, Expiring, IpsecMonitor, Namesake, SwitchAway
-from pyovn.controller.gateway.report import Trouble, findings
+from pyovn.controller.facts import (
+    IPSEC_MONITOR,
+    SWITCH,
+    Contested,
+    Copying,
+    Expiring,
+    IpsecMonitor,
+    Namesake,
+    SwitchAway,
+)
+from pyovn.controller.gateway.report import Trouble, copying_findings, findings
 from pyovn.controller.gateway.settings import MAX_NEXT_HOPS, parse_next_hop
 from pyovn.controller.host.chassis import chassis_ref, holder_of, own_encapsulations, private_ref, set_keys
 from pyovn.controller.host.encaps import common_type, is_neighbor
@@ -314,6 +323,12 @@ def _of_gateway(db: Engine, _: str) -> Iterator[Logged]:
         )
 
 
+def _of_copying(db: Engine, _: str) -> Iterator[Logged]:
+    """A gateway that cannot copy connections."""
+    for finding in copying_findings(db):
+        yield _logged("binding", logging.WARNING, finding.sentence, finding.fact)
+
+
 def _of_claim(db: Engine, ref: str) -> Iterator[Logged]:
     """Ports with an interface on two hosts."""
     contested = db.get(Contested, ref)
@@ -357,6 +372,7 @@ PROBLEMS = each(
     (vswitch.OpenvSwitch, _of_mappings),
     (vswitch.OpenvSwitch, _of_next_hops),
     (Trouble, _of_gateway),
+    (Copying, _of_copying),
     (vswitch.OpenvSwitch, _of_evpn),
     (SWITCHES, _of_vni),
     (UDP_PORTS, _of_vtep),

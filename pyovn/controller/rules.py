@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.controller.copying.copier import stream_rules
 from pyovn.controller.evpn.flows import broadcast_rules, ip_rules, mac_rules, vtep_rules
 from pyovn.controller.evpn.vteps import IPS, MACS, REACHABLE, VTEPS
 from pyovn.controller.facts import Process
@@ -46,6 +47,7 @@ _SINGLE = bag(
     (some(sb.PortBinding, is_localnet), chassis_mac_rules),
     (sb.Chassis, other_chassis_rules),
     (PARTNERS, status_rules),
+    (PARTNERS, stream_rules),
     (Process, answer_rules),
     (sb.MulticastGroup, multicast_rules),
     (sb.LoadBalancer, hairpin_rules),

@@ -12,6 +12,7 @@ from pyovn.ovsdb.bulk import gc_paused
 # Collections would take a fifth of the imports' time, and find no garbage.
 with gc_paused():
     from pyovn.controller import routing
+    from pyovn.controller.copying.table import Table
     from pyovn.controller.evpn import neighbors
     from pyovn.controller.kernel.kernel_task import KernelTask, Tables
     from pyovn.daemons import ovn_controller
@@ -22,7 +23,7 @@ with gc_paused():
     from pyovn.schemas import sb
 
 KEPT = (CAP_NET_ADMIN,)
-"""The capabilities kept with `--user`, which ovn-controller needs to change the kernel's routes and neighbors."""
+"""The capabilities kept with `--user`, to change the kernel's routes, neighbors and connections."""
 
 
 def _route_tables() -> Tables[routing.Table]:
@@ -37,12 +38,19 @@ def _neighbor_tables() -> Tables[neighbors.Table]:
     return NeighborTables()
 
 
+def _conntrack_table() -> Table:
+    from pyovn.controller.kernel.conntrack_table import KernelTable
+
+    return KernelTable()
+
+
 def setup(process: Process) -> None:
     """Set up the daemon, and add the tasks that only a real process has: kernel routes and neighbors, and garbage
     collection.
     """
     with gc_paused():
         machine = ovn_controller.setup(process)
+    machine.copier.open_kernel_table = _conntrack_table
     kernel_tasks = (
         KernelTask(process.loop, machine, routing.TABLES, routing.KernelTable, _route_tables),
         KernelTask(process.loop, machine, neighbors.TABLES, neighbors.Neighbor, _neighbor_tables),

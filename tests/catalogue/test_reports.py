@@ -45,6 +45,7 @@ STORED_FACTS = [
     '{"fact":"LostCarrier","card":"eth1"}',
     '{"fact":"SilentNextHop"}',
     '{"fact":"RecoveringUplink"}',
+    '{"fact":"AwaitedCopies"}',
     '{"fact":"SharedChassisName"}',
     '{"fact":"SharedRoutingTable"}',
 ]

@@ -2,8 +2,6 @@
 
 Only a gateway that is in trouble asks, so a healthy cloud sends nothing. An answer proves that the partner's
 ovn-controller runs, has installed its flows, and obeys the signal. A key in a database would outlast all that.
-
-The frames cross the existing tunnels with the key 0. No logical datapath has that key, so guests cannot send one.
 """
 
 from __future__ import annotations
@@ -16,20 +14,13 @@ from typing import NamedTuple
 from pyovn.controller.facts import store
 from pyovn.controller.gateway.duties import PARTNERS
 from pyovn.controller.gateway.status import ETHERTYPE, Message, Status, build, parse
-from pyovn.controller.host.interfaces import TUNNELS_TO
-from pyovn.controller.physical.tunnels import tunnel_to
+from pyovn.controller.gateway.tunnel_frames import arrival_rules, send_to, sender_of
 from pyovn.controller.pinctrl.request import Request
-from pyovn.controller.rule import Rule, put
-from pyovn.controller.tables import OFTable
+from pyovn.controller.rule import Rule
 from pyovn.core.machine import NEVER
 from pyovn.logical.actions.userdata import Opcode
-from pyovn.openflow.action import Controller, Output
-from pyovn.openflow.fields import FIELDS
-from pyovn.openflow.match import Match
 from pyovn.openflow.message import PacketOut
-from pyovn.openflow.ports import CONTROLLER
-from pyovn.query import Engine, index
-from pyovn.schemas import sb
+from pyovn.query import Engine
 
 QUESTION_INTERVAL_S = 0.5
 SILENCE_S = 2.0
@@ -38,8 +29,6 @@ GREETING_S = 5.0
 """The time in which a new partner's BFD session comes up, and its first answer arrives."""
 PATIENCE_S = 120.0
 """How long the restart of a partner's ovn-controller may take."""
-PRIORITY = 200
-TO_CONTROLLER = Controller(userdata=Opcode.GATEWAY_STATUS.to_bytes(4, "big") + bytes(4))
 
 
 class Contact(Enum):
@@ -59,22 +48,9 @@ class Partner(NamedTuple):
     """None unless the partner answers."""
 
 
-def _ofports(db: Engine, chassis: str) -> Iterator[tuple[int, str]]:
-    row = db.get(sb.Chassis, chassis)
-    if row is None:
-        return
-    for tunnel in TUNNELS_TO(db, row.name):
-        yield tunnel.ofport, chassis
-
-
-_BY_OFPORT = index((PARTNERS, _ofports))
-
-
 def status_rules(db: Engine, chassis: str) -> Iterator[Rule]:
     """The flows that pass a partner's frames to ovn-controller."""
-    for ofport, _ in _ofports(db, chassis):
-        match = Match.of({"in_port": ofport, "tun_id": 0, "eth_type": ETHERTYPE})
-        yield Rule(OFTable.PHYSICAL_TO_LOGICAL, PRIORITY, match, (TO_CONTROLLER,))
+    return arrival_rules(db, chassis, ETHERTYPE, Opcode.GATEWAY_STATUS)
 
 
 @dataclass(slots=True)
@@ -106,8 +82,7 @@ class Exchange:
     def receive(self, request: Request, now: float) -> bool:
         """Handle a partner's frame; returns whether it is valid."""
         message = parse(request.frame)
-        senders = _BY_OFPORT(self._db, request.read(FIELDS["in_port"]))
-        conversation = self._conversations.get(senders[0]) if senders else None
+        conversation = self._conversations.get(sender_of(self._db, request) or "")
         if message is None or conversation is None:
             return False
         conversation.latest = message
@@ -149,12 +124,10 @@ class Exchange:
             if not (is_question or conversation.owes_answer):
                 continue
             conversation.owes_answer = False
-            tunnel = tunnel_to(self._db, chassis, None)
-            if tunnel is None:
-                continue
             heard = conversation.latest.serial if conversation.latest else 0
             frame = build(Message(self._serial, heard, is_question, status))
-            yield PacketOut(frame, (put("tun_id", 0), Output(tunnel.ofport)), CONTROLLER)
+            if packet := send_to(self._db, chassis, frame):
+                yield packet
 
     def due(self) -> float:
         """The time of the next question. The contacts matter only while this host asks, so they need no timer."""

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.catalogue import host_facts
-from pyovn.catalogue.gateway_state import Finding, GatewayState, StayingPort
+from pyovn.catalogue.gateway_state import CopyingState, Finding, GatewayState, StayingPort
 from pyovn.controller.binding.ha import is_yielding, members_of
 from pyovn.controller.binding.ports import PINNED, VIF, is_here
-from pyovn.controller.facts import GATEWAY
+from pyovn.controller.facts import COPYING, GATEWAY, Copying
 from pyovn.controller.gateway.duties import duty_of
 from pyovn.controller.gateway.status import Uplink
 from pyovn.controller.gateway.succession import failure_of, obstacle_of
@@ -32,6 +32,14 @@ class Trouble(NamedTuple):
     recovering: tuple[Uplink, ...] = ()
     """The uplinks that have returned, but are not yet stable."""
     obstacle: str = ""
+    awaits_copies: bool = False
+
+
+def copying_findings(db: Engine) -> Iterator[Finding]:
+    copying = db.get(Copying, COPYING)
+    if copying is not None and copying.obstacle:
+        sentence = f"{HostIds.ovn_copy_connections} has no effect, because {copying.obstacle}"
+        yield Finding(sentence, host_facts.IgnoredSetting(str(HostIds.ovn_copy_connections)))
 
 
 def findings(db: Engine) -> Iterator[Finding]:
@@ -61,7 +69,10 @@ def _reasons_to_yield(db: Engine, trouble: Trouble) -> Iterator[Finding]:
     for network in sorted({uplink.network for uplink in trouble.recovering}):
         sentence = f"this gateway has yielded its ports until the physical network {network} has proved stable"
         yield Finding(sentence, host_facts.RecoveringUplink())
-    if not (trouble.is_drained or trouble.failed or trouble.recovering):
+    if trouble.awaits_copies:
+        sentence = "this gateway has yielded its ports until it has copies of their connections"
+        yield Finding(sentence, host_facts.AwaitedCopies())
+    elif not (trouble.is_drained or trouble.failed or trouble.recovering):
         sentence = "this gateway has yielded its ports until its uplinks have proved stable"
         yield Finding(sentence, host_facts.RecoveringUplink())
 
@@ -73,7 +84,7 @@ def _of_uplink(db: Engine, sentence: str, uplink: Uplink) -> Finding:
     return Finding(sentence, host_facts.LostCarrier(card), uplink.network)
 
 
-def gateway_state(db: Engine, *, has_database: bool, has_flows: bool) -> GatewayState:
+def gateway_state(db: Engine, copying: CopyingState | None, *, has_database: bool, has_flows: bool) -> GatewayState:
     """The reply to `gateway-status`. It reads all ports of the host."""
     staying = []
     moving = []
@@ -91,7 +102,8 @@ def gateway_state(db: Engine, *, has_database: bool, has_flows: bool) -> Gateway
         is_blocked=trouble is not None and not is_yielding(db) and bool(trouble.obstacle or trouble.failed),
         has_database=has_database,
         has_flows=has_flows,
-        findings=tuple(findings(db)),
+        findings=(*findings(db), *copying_findings(db)),
+        copying=copying,
         ports=tuple(staying),
         moving_ports=tuple(moving),
         vm_ports=sum(1 for port in bound if port and port.type == VIF),

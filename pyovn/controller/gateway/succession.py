@@ -77,6 +77,15 @@ def _successor(db: Engine, duty: Duty) -> Iterator[str]:
 SUCCESSORS = each((DUTIES, _successor))
 
 
+def _awaited(db: Engine, chassis: str) -> Iterator[str]:
+    if _is_awaited(db, chassis):
+        yield chassis
+
+
+AWAITED = each((SUCCESSORS, _awaited))
+"""The successors of which nothing is known yet."""
+
+
 def _gains(db: Engine, duty: Duty) -> Iterator[Uplink]:
     failed = [uplink for uplink in _own(db).failed if uplink.network in duty.networks]
     if not failed:

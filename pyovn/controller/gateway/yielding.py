@@ -3,20 +3,26 @@
 A gateway that has a reason and no obstacle first tells its successors that it intends to yield, and waits for their
 answers. If two gateways would yield to each other, at least one of them learns that, and the one whose name sorts first
 goes ahead.
+
+With `ovn-copy-connections`, the planned moves also wait for the copies: a drain until the successors have them, and a
+return until this gateway has them. So a gateway that has booted or was cut off yields at first. A failure never waits.
 """
 
 from __future__ import annotations
 
 import logging
+from typing import Protocol
 
 from pyovn.controller.binding.ha import SESSIONS, PeerState, is_yielding, peer_state
-from pyovn.controller.facts import GATEWAY, LastingOutage, Yielding, process, store
+from pyovn.controller.facts import COPYING, GATEWAY, Copying, LastingOutage, Yielding, process, store
+from pyovn.controller.gateway.duties import PARTNERS
 from pyovn.controller.gateway.exchange import SILENCE_S, Exchange, Partner
 from pyovn.controller.gateway.report import Trouble
-from pyovn.controller.gateway.settings import is_in_use
+from pyovn.controller.gateway.settings import is_in_use, next_hops
 from pyovn.controller.gateway.status import MAX_UNREACHED, Health, Stage, Status, Uplink, checksum
-from pyovn.controller.gateway.succession import GAINS, OBSTACLES, OWN, SUCCESSORS, Own, name_of
+from pyovn.controller.gateway.succession import AWAITED, GAINS, OBSTACLES, OWN, SUCCESSORS, Own, name_of
 from pyovn.controller.gateway.uplinks import Uplinks
+from pyovn.controller.host.grace import is_uncompiled
 from pyovn.controller.host.settings import chassis_name, is_on, may_yield
 from pyovn.core.machine import NEVER
 from pyovn.core.value import replace
@@ -37,18 +43,40 @@ times.
 """
 
 
-def _live(db: Engine, chassis: str) -> list[bool]:
-    return [True] if peer_state(db, chassis) is PeerState.UP else []
+COPIES_S = 60.0
+"""The longest wait for copies of connections."""
 
 
-_HAS_LIVE_SESSION = each((SESSIONS, _live))
+def _state_of(db: Engine, chassis: str) -> list[PeerState]:
+    return [peer_state(db, chassis)]
+
+
+_SESSION_STATES = each((SESSIONS, _state_of))
+
+
+def _watches_uplinks(db: Engine) -> bool:
+    return is_on(db, HostIds.ovn_uplink_failover) or bool(next_hops(db))
+
+
+class Copies(Protocol):
+    """The progress of copying connections (`copying/`)."""
+
+    @property
+    def awaits_copies(self) -> bool: ...
+
+    @property
+    def owes_copies(self) -> bool: ...
 
 
 class Gateway:
     """Keeps the facts `Yielding` and `Trouble`."""
 
-    def __init__(self, db: Engine) -> None:
+    def __init__(self, db: Engine, copies: Copies) -> None:
         self._db = db
+        self._copies = copies
+        self._waits_since = NEVER
+        """The time since which only the copies of connections keep this host from yielding or from returning."""
+        self._is_waiting = False
         self.uplinks = Uplinks(db)
         self.exchange = Exchange(db, first_serial=process(db).startup_ms)
         self._stage = Stage.SERVES
@@ -59,7 +87,8 @@ class Gateway:
         self._troubled_since = NEVER
         self._has_resumed = False
         self._is_active = False
-        self._has_flows = False
+        self.has_flows = False
+        """Whether the switch has had all flows in its present session."""
         self._is_connected = True
         self._connection_changed_at = 0.0
 
@@ -77,18 +106,15 @@ class Gateway:
         interfaces = list(filter(None, (db.get(vswitch.Interface, ref) for ref in db.every(vswitch.Interface))))
         has_signal = any(BFDConfig.cpath_down(row.bfd) for row in interfaces)
         has_session = any(row.bfd_status.get("state") == "up" for row in interfaces)
-        if self._is_drained:
-            is_resumed = has_signal or not has_session
-        else:
-            is_resumed = has_signal
+        if has_signal and not self._is_drained and _watches_uplinks(db):
             self._holds_until = now + STABLE_S
-        if is_resumed:
+        if has_signal or (not has_session and (self._is_drained or self._copies_connections)):
             self._enter(Stage.YIELDS)
 
     def note_flows(self, *, is_connected: bool, are_installed: bool) -> None:
         """Learn whether the switch is connected, and has all flows. This host speaks only after it has had both."""
         if are_installed or not is_connected:
-            self._has_flows = are_installed
+            self.has_flows = are_installed
             self.uplinks.note_flows(are_installed=are_installed)
 
     def follow(self, now: float, *, has_database: bool) -> list[PacketOut]:
@@ -106,7 +132,14 @@ class Gateway:
         watched = {uplink: state for uplink, state in health.items() if self.uplinks.is_watched(uplink)}
         own = self._describe(health, watched, now)
         store(db, Own, OWN, own)
-        self.exchange.follow(now, can_hear=self._has_flows and bool(db.items(_HAS_LIVE_SESSION)))
+        sessions = db.items(_SESSION_STATES)
+        can_hear = self.has_flows and PeerState.UP in sessions
+        self.exchange.follow(now, can_hear=can_hear)
+        if self._copies_connections and db.items(PARTNERS) and set(sessions) == {PeerState.DOWN}:
+            # The other gateways take the ports of a host that is cut off, and it must not draw them back unprepared.
+            self._enter(Stage.YIELDS)
+        if not can_hear:
+            self._waits_since = NEVER
 
         is_troubled = self._is_drained or is_yielding(db) or any(state is not Health.UP for state in watched.values())
         if is_troubled:
@@ -119,7 +152,7 @@ class Gateway:
         store(db, Trouble, GATEWAY, self._trouble(own, now))
 
         frames = list(self.exchange.tell(replace(own.status, stage=self._stage), now, asks=is_troubled))
-        return packets + frames if self._has_flows else packets
+        return packets + frames if self.has_flows else packets
 
     def due(self, now: float) -> float:
         """The next timer. A gateway in trouble keeps asking its partners, so its longer waits need none."""
@@ -129,6 +162,11 @@ class Gateway:
     @property
     def _is_drained(self) -> bool:
         return is_on(self._db, HostIds.ovn_gateway_drain)
+
+    @property
+    def _copies_connections(self) -> bool:
+        copying = self._db.get(Copying, COPYING)
+        return is_on(self._db, HostIds.ovn_copy_connections) and not (copying and copying.obstacle)
 
     def _describe(self, health: dict[Uplink, Health], watched: dict[Uplink, Health], now: float) -> Own:
         """This host's status, without its stage."""
@@ -162,14 +200,37 @@ class Gateway:
 
     def _decide(self, now: float) -> None:
         db = self._db
-        is_held = is_yielding(db) and may_yield(db) and now < self._holds_until
+        is_held = is_yielding(db) and _watches_uplinks(db) and now < self._holds_until
         has_reason = self._is_drained or bool(self._causes) or is_held
-        if not has_reason or db.items(OBSTACLES):
+        self._is_waiting = self._waits_for_copies(now, has_reason=has_reason)
+        if db.items(OBSTACLES):
+            self._enter(Stage.SERVES)
+        elif self._is_waiting:
+            return
+        elif not has_reason:
             self._enter(Stage.SERVES)
         elif self._stage is Stage.SERVES:
             self._enter(Stage.INTENDS)
         elif self._stage is Stage.INTENDS and all(map(self._agrees, db.items(SUCCESSORS))):
             self._enter(Stage.YIELDS)
+
+    def _waits_for_copies(self, now: float, *, has_reason: bool) -> bool:
+        """Whether a drain or a return is due, and should wait for the copies of connections."""
+        db = self._db
+        if is_yielding(db):
+            is_unclear = bool(db.items(AWAITED)) or is_uncompiled(db)
+            lacks_copies = not has_reason and (is_unclear or self._copies.awaits_copies)
+        else:
+            lacks_copies = self._is_drained and not self._causes and self._copies.owes_copies
+        if not (lacks_copies and self._copies_connections) or db.items(OBSTACLES):
+            self._waits_since = NEVER
+            return False
+        self._waits_since = min(self._waits_since, now)
+        if now < self._waits_since + COPIES_S:
+            return True
+        if self._is_waiting:
+            log.warning("the copies of connections have not arrived within %.0f s, so some may break", COPIES_S)
+        return False
 
     def _agrees(self, successor: str) -> bool:
         """Whether a successor has heard of this host's intention, and does not itself yield first."""
@@ -195,7 +256,7 @@ class Gateway:
         if is_yielding(self._db):
             dead = {uplink.network for uplink in own.failed}
             recovering = tuple(uplink for uplink in sorted(self._causes) if uplink.network not in dead)
-            return Trouble(self._is_drained, own.failed, recovering)
+            return Trouble(self._is_drained, own.failed, recovering, awaits_copies=self._is_waiting)
         if now < self._troubled_since + SILENCE_S or not (self._is_drained or own.failed):
             return None
         obstacle = min(self._db.items(OBSTACLES), default="")

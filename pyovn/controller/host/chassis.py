@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator, Mapping
 
-from pyovn.controller.facts import SWITCH, SwitchFeatures, process
+from pyovn.controller.facts import COPYING, SWITCH, Copying, SwitchFeatures, process
 from pyovn.controller.host.settings import (
     Encapsulation,
     bridge_mappings,
@@ -56,6 +56,9 @@ _ECHOED: dict[str, str] = {
 }
 """Settings of the host that are copied to Chassis, with their defaults."""
 
+_OPTIONAL = {ChassisConfig.may_yield, ChassisConfig.copies_connections}
+"""The keys that exist only with certain settings."""
+
 _WRITTEN_BY_OTHERS = (ChassisConfig.is_remote, ChassisConfig.is_vtep)
 """The keys of Chassis.other_config that other programs, such as ovn-kubernetes, may set in this host's row."""
 
@@ -70,6 +73,9 @@ def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
     settings = {key: setting(db, key) or default for key, default in _ECHOED.items()}
     if may_yield(db):
         settings[ChassisConfig.may_yield] = "true"
+    copying = db.get(Copying, COPYING)
+    if is_on(db, HostIds.ovn_copy_connections) and not (copying and copying.obstacle):
+        settings[ChassisConfig.copies_connections] = "true"
     return tuple(
         {
             **FEATURES,
@@ -195,7 +201,7 @@ def _changed_chassis(db: Engine, row: sb.Chassis) -> Iterator[Operation]:
     }
     if row.other_config != wanted:
         # Remove keys that another release wrote, so that ovn-northd does not rely on features that this release lacks.
-        for key in sorted(row.other_config.keys() - wanted.keys() - {ChassisConfig.may_yield}):
+        for key in sorted(row.other_config.keys() - wanted.keys() - _OPTIONAL):
             log.warning('Removing unsupported key "%s" from chassis record.', key)
         columns["other_config"] = wanted
     if columns:

@@ -161,7 +161,8 @@ def bridge_mappings(db: Engine) -> tuple[tuple[str, str], ...]:
 def may_yield(db: Engine) -> bool:
     """Whether a setting lets this gateway yield its ports (`gateway/`)."""
     has_next_hops = bool(listed(setting(db, HostIds.ovn_uplink_probe)))
-    return has_next_hops or is_on(db, HostIds.ovn_uplink_failover) or is_on(db, HostIds.ovn_gateway_drain)
+    flags = (HostIds.ovn_uplink_failover, HostIds.ovn_gateway_drain, HostIds.ovn_copy_connections)
+    return has_next_hops or any(is_on(db, flag) for flag in flags)
 
 
 @query

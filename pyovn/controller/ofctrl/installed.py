@@ -160,6 +160,8 @@ class OpenFlowSession:
         self._probe: _Probe | None = None
         """The probe that awaits its answer."""
         self._extensions: ExtensionTrial | None = None
+        self._replies: dict[int, list[Message]] = {}
+        """The replies that wait for `take_replies`, by the transaction id of their request."""
 
         self._group_mod = group
         self._meter_mod = meter
@@ -336,6 +338,22 @@ class OpenFlowSession:
         if self.channel.connected and self.phase is not Phase.DOWN:
             self._send_message(message)
 
+    def ask(self, message: Message) -> int:
+        """Send a request whose replies and error `take_replies` returns, until `forget_request`. Returns its id."""
+        xid = self._send_message(message)
+        self._replies[xid] = []
+        return xid
+
+    def take_replies(self, xid: int) -> list[Message]:
+        replies = self._replies.get(xid)
+        if not replies:
+            return []
+        self._replies[xid] = []
+        return replies
+
+    def forget_request(self, xid: int) -> None:
+        self._replies.pop(xid, None)
+
     def probe(self, now: float) -> None:
         """Ask ovs-vswitchd for a sign of life, unless that is already asked.
 
@@ -432,6 +450,7 @@ class OpenFlowSession:
         self._survey = None
         self._has_flows = False
         self._probe = None
+        self._replies = {}
         self._barriers = {}
         self._unconfirmed = {}
         self._refused = {}
@@ -449,6 +468,8 @@ class OpenFlowSession:
     def _receive(self, xid: int, message: Message, now: float) -> None:
         if isinstance(message, PacketIn):
             self.packets.append(message)
+        elif xid in self._replies:
+            self._replies[xid].append(message)
         elif self._probe is not None and xid == self._probe.xid:
             self.responded_at = self._probe.sent_at
             self._probe = None

@@ -48,6 +48,7 @@ class Opcode(IntEnum):
     # Upstream lacks these. They leave room for its next numbers.
     GATEWAY_STATUS = 0x10000
     UPLINK_PROBE = 0x10001
+    CONNECTION_COPIES = 0x10002
 
 
 def controller(

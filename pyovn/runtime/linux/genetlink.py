@@ -11,7 +11,7 @@ import errno
 import select
 import socket
 import struct
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from typing import TypeAlias
 
@@ -139,7 +139,7 @@ class Channel:
                 if (reply := error_in(body) if kind == ERROR else body) is not None:
                     replies[number] = reply
 
-    def dump(self, family: int, body: bytes) -> Iterator[bytes]:
+    def dump(self, family: int, body: bytes) -> Generator[bytes]:
         """Yield the replies to a dump. It uses its own socket, so other requests may be sent in the meantime."""
         with open_socket(self._protocol) as sock:
             sock.send(message(family, REQUEST | DUMP, 0, body))

@@ -51,7 +51,7 @@ class Role(Enum):
     COPY = "a backup server or relay"
     SOUTHBOUND_SERVER = "the southbound server's machine"
     RELAY = "a relay"
-    YIELDING_HOST = "a host with ovn-uplink-failover, ovn-uplink-probe or ovn-gateway-drain"
+    YIELDING_HOST = "a host with ovn-uplink-failover, ovn-uplink-probe, ovn-gateway-drain or ovn-copy-connections"
     IPSEC_HOST = "a host with ovs-monitor-ipsec"
     INTERCONNECTION = "a machine with ovn-ic"
     DATABASE_FILES = "a machine with a database file"

@@ -39,7 +39,12 @@ def read_state(system: System) -> GatewayState:
 
 def settings_in_use(node: Node) -> list[str]:
     """Those of the host's settings that let it yield."""
-    keys = (HostIds.ovn_uplink_failover, HostIds.ovn_uplink_probe, HostIds.ovn_gateway_drain)
+    keys = (
+        HostIds.ovn_uplink_failover,
+        HostIds.ovn_uplink_probe,
+        HostIds.ovn_gateway_drain,
+        HostIds.ovn_copy_connections,
+    )
     return [key for key in keys if key(node.settings)]
 
 

@@ -1,0 +1,119 @@
+"""The conntrack zones whose connections are copied, and this host's role for each."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from hashlib import blake2b
+from typing import NamedTuple
+
+from pyovn.controller.binding.ha import is_alive, is_available, is_yielding
+from pyovn.controller.binding.local_datapaths import datapath_name, peer_of
+from pyovn.controller.binding.ports import is_here
+from pyovn.controller.facts import zone_number
+from pyovn.controller.gateway.duties import PARTNERS, SHARED_PORTS, Duty, attachments, duty_of
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.ct_zones import GIVEN, LIMITS, SHARED
+from pyovn.controller.host.settings import is_on
+from pyovn.query import Engine, each, index, query
+from pyovn.schemas import sb
+from pyovn.schemas.nb_settings import SwitchPortOptions
+from pyovn.schemas.sb_settings import ChassisConfig
+from pyovn.schemas.vswitch_settings import HostIds
+
+ID_SIZE = 8
+
+
+class Role(NamedTuple):
+    """This host's part in copying the connections of a gateway port."""
+
+    members: tuple[str, ...]
+    """The only chassis that may subscribe."""
+    is_active: bool = False
+    source: str | None = None
+    """The active gateway, if this host should have copies of its connections."""
+    is_preferred: bool = False
+    """Whether this host would take the port from `source`, if it did not yield."""
+    heir: str | None = None
+    """The gateway that would take the port from this host, if that has announced to copy connections."""
+    is_orphaned: bool = False
+    """Whether no gateway seems to be active, as while this host is cut off."""
+
+
+class Zone(NamedTuple):
+    id: bytes
+    """A hash of the zone's name, which is the same on all hosts."""
+    number: int
+    limit: int | None
+    role: Role
+
+
+@query
+def copies_connections(db: Engine, chassis: str) -> bool:
+    row = db.get(sb.Chassis, chassis)
+    return row is not None and ChassisConfig.copies_connections(row.other_config)
+
+
+@query
+def _role(db: Engine, duty: Duty, is_active: bool) -> Role:
+    ours = chassis_ref(db)
+    available = [chassis for chassis in duty.members if chassis == ours or is_available(db, chassis)]
+    others = [chassis for chassis in available if chassis != ours]
+    if is_active:
+        heir = others[0] if others and copies_connections(db, others[0]) else None
+        return Role(duty.members, is_active=True, heir=heir)
+    if not others:
+        return Role(duty.members, is_orphaned=True)
+    is_next = ours in available[:2]
+    if not is_next or not copies_connections(db, others[0]):
+        return Role(duty.members)
+    return Role(duty.members, source=others[0], is_preferred=is_yielding(db) and available[0] == ours)
+
+
+def _zone_names(db: Engine, port: sb.PortBinding) -> Iterator[str]:
+    """The two zones of a port's router, and those of the ACLs on its ports."""
+    for attachment in attachments(db, port):
+        router_port = db.get(sb.PortBinding, attachment.router_port or "")
+        if router_port is None:
+            continue
+        router = datapath_name(db, router_port.datapath)
+        yield from (f"{router}_dnat", f"{router}_snat")
+        switch_port = db.get(sb.PortBinding, peer_of(db, router_port.uuid) or "")
+        if switch_port is not None and SwitchPortOptions.enable_router_port_acl(switch_port.options):
+            yield switch_port.logical_port
+
+
+def _roles(db: Engine, ref: str) -> Iterator[tuple[str, Role]]:
+    if not is_on(db, HostIds.ovn_copy_connections):
+        return
+    port = db.get(sb.PortBinding, ref)
+    duty = duty_of(db, ref)
+    if port is None or duty is None:
+        return
+    role = _role(db, duty, is_here(db, ref))
+    for name in set(_zone_names(db, port)):
+        yield name, role
+
+
+_ROLES = index((SHARED_PORTS, _roles))
+
+
+def _zone(db: Engine, name: str) -> Iterator[Zone]:
+    """Nothing for a zone that has other users too, or whose router has ports on different gateways."""
+    roles = _ROLES(db, name)
+    number = zone_number(db, name)
+    if len(roles) != 1 or number is None or number == SHARED or len(GIVEN(db, number)) > 1:
+        return
+    digest = blake2b(name.encode(errors="replace"), digest_size=ID_SIZE).digest()
+    yield Zone(digest, number, min(filter(None, LIMITS(db, name)), default=None), roles[0])
+
+
+ZONES = each((_ROLES, _zone))
+
+
+def _peer(db: Engine, chassis: str) -> Iterator[str]:
+    if is_on(db, HostIds.ovn_copy_connections) and copies_connections(db, chassis) and is_alive(db, chassis):
+        yield chassis
+
+
+PEERS = each((PARTNERS, _peer))
+"""The other gateways with which this host keeps a stream."""

@@ -1,0 +1,237 @@
+"""Connections survive when their router changes its gateway, in the lab."""
+
+import json
+
+import pytest
+
+from pyovn.controller.copying import channel, items
+from pyovn.controller.copying.receiver import LEASE_S
+from pyovn.controller.gateway.yielding import COPIES_S
+from pyovn.vswitch.sessions import dispatch
+from tests.controller.copying.traffic import COPY, LASTING_S, Traffic
+from tests.controller.gateway.site import FAILOVER, INBOUND, OUT, Site
+
+pytestmark = pytest.mark.ci_only
+
+THREE_GATEWAYS = ("c1", "gw1", "gw2", "gw3")
+
+
+def with_connections(*settings, **layout):
+    site = Site(*settings, db1="c1", **layout)
+    traffic = Traffic(site)
+    pairs = traffic.open()
+    traffic.run(LASTING_S)
+    return site, traffic, pairs
+
+
+def off_gw1(pairs):
+    """Leave out the connection of the VM that runs on gw1."""
+    return [pairs[0], *pairs[2:]]
+
+
+def state(site, host):
+    return json.loads(site.net.must(host, "ovn-appctl -t ovn-controller gateway-status"))
+
+
+def test_without_the_setting_a_move_breaks_connections():
+    site, traffic, pairs = with_connections(FAILOVER)
+    assert traffic.established("gw2") == set()
+    site.net.must("gw1", "pyovn drain")
+    assert traffic.survivors(pairs) == []
+
+
+def test_standby_has_the_same_entries_and_ends_them_with_their_originals():
+    _, traffic, pairs = with_connections(COPY)
+    assert len(traffic.established("gw1")) >= len(pairs)
+    assert traffic.established("gw2") == traffic.established("gw1")
+    assert any("mark=" in line for line in traffic.established("gw2"))
+
+    for pair in pairs[1:]:
+        pair.client.abort()
+    traffic.run(3)
+    assert len(traffic.established("gw1")) == 1
+    assert traffic.established("gw2") == traffic.established("gw1")
+
+
+def test_short_connections_are_not_copied():
+    site, traffic, _ = with_connections(COPY)
+    before = state(site, "gw2")["copying"]["copies"]
+    for _ in range(8):
+        pair = traffic.connect("far", "172.16.0.1")
+        traffic.run(1)
+        assert state(site, "gw2")["copying"]["copies"] == before
+        pair.client.abort()
+
+
+@pytest.mark.parametrize("event", ["drain", "uplink", "priority"])
+def test_connections_survive_a_move_and_the_way_back(event):
+    site, traffic, pairs = with_connections(COPY, FAILOVER)
+    there, back = {
+        "drain": ("pyovn drain", "pyovn undrain"),
+        "uplink": ("ip link set eth1 down", "ip link set eth1 up"),
+        "priority": (f"ovn-nbctl lrp-set-gateway-chassis r1-outside gw2 {priority}" for priority in (200, 1)),
+    }[event]
+    host = "c1" if event == "priority" else "gw1"
+    site.net.must(host, there)
+    traffic.run(2)
+    assert site.holder() == "gw2"
+    assert traffic.survivors(pairs) == pairs
+
+    pairs += traffic.open()
+    traffic.run(LASTING_S)
+    site.net.must(host, back)
+    traffic.run(35 if event == "uplink" else 2)
+    assert site.holder() == "gw1"
+    assert traffic.survivors(pairs) == pairs
+
+
+def test_idle_connection_outlasts_the_lease_before_and_after_a_power_loss():
+    site, traffic, pairs = with_connections(COPY)
+    traffic.run(LEASE_S + 10)
+    site.net.stop("gw1")
+    traffic.run(LEASE_S + 10)
+    assert traffic.survivors(off_gw1(pairs)) == off_gw1(pairs)
+
+
+def test_rebooted_gateway_returns_only_with_the_copies():
+    site, traffic, pairs = with_connections(COPY)
+    pairs = off_gw1(pairs)
+    site.net.stop("gw1")
+    traffic.run(6)
+    site.net.start("gw1")
+    for _ in range(40):
+        assert traffic.survivors(pairs, 0.25) == pairs
+    assert site.holder() == "gw1"
+    assert "until it has copies of their connections" in site.log("gw1")
+
+
+def test_gateway_that_was_cut_off_drops_its_outdated_connections_and_gets_the_new_ones():
+    site, traffic, pairs = with_connections(COPY)
+    site.net.cable("gw1", "down")
+    traffic.run(6)
+    pairs[2].client.abort()
+    new = traffic.connect("far", "172.16.0.1")
+    traffic.run(LASTING_S)
+    on_standby = traffic.established("gw2")
+
+    site.net.cable("gw1", "up")
+    traffic.run(12)
+    assert site.holder() == "gw1"
+    assert traffic.established("gw1") == on_standby
+    assert traffic.survivors([new]) == [new]
+
+
+def test_resets_pass_after_a_move():
+    site, traffic, pairs = with_connections(COPY)
+    site.net.must("gw1", "pyovn drain")
+    for pair in pairs:
+        pair.server.abort()
+    traffic.run(1)
+    assert all(pair.client.over for pair in pairs)
+
+
+def test_third_gateway_gets_copies_only_when_it_is_next():
+    site, traffic, pairs = with_connections(COPY, hosts=THREE_GATEWAYS)
+    assert traffic.established("gw3") == set()
+    for host in ("gw1", "gw2"):
+        site.net.must(host, "pyovn drain")
+    assert site.holder() == "gw3"
+    assert traffic.survivors(pairs) == pairs
+
+
+def test_copies_that_nobody_renews_end_by_themselves():
+    site, traffic, _ = with_connections(COPY)
+    site.set("ovn-copy-connections=false", "gw2")
+    traffic.run(LEASE_S + 10)
+    assert traffic.established("gw2") == set()
+
+
+@pytest.fixture
+def deaf_standby(monkeypatch):
+    """A site whose gateways lose all frames with copies."""
+    monkeypatch.setattr(channel, "parse", lambda frame: None)
+    return with_connections(COPY, FAILOVER)[0]
+
+
+def test_drain_waits_for_the_copies_but_not_for_ever(deaf_standby):
+    site = deaf_standby
+    began = site.net.now
+    site.net.must("gw1", "pyovn drain")
+    assert COPIES_S <= site.net.now - began <= COPIES_S + 2
+    assert "the copies of connections have not arrived within 60 s" in site.log("gw1")
+
+
+def test_failure_never_waits(deaf_standby):
+    site = deaf_standby
+    assert max(site.lost(3, lambda: site.link("down", "gw1"), OUT, INBOUND)) <= 0.7
+
+    site.link("up", "gw1")
+    site.net.wait(40)
+    assert site.holder() == "gw2"
+    assert site.lost(6, lambda: site.net.stop("gw2"), OUT)[0] <= 3.2
+
+
+def test_gateway_does_not_wait_for_one_without_the_setting():
+    site = Site(db1="c1")
+    site.set(COPY, "gw1")
+    site.net.wait(2)
+    began = site.net.now
+    site.net.must("gw1", "pyovn drain")
+    site.net.must("gw1", "pyovn undrain")
+    assert site.net.now - began < 2
+
+
+def test_setting_does_nothing_on_a_host_that_is_no_gateway():
+    site = Site(COPY)
+    site.set(COPY, "c1")
+    site.net.stop("gw1")
+    site.net.stop("gw2")
+    site.net.wait(10)
+    assert not state(site, "c1")["is_yielding"]
+
+
+def test_copies_respect_the_limit_of_the_zone():
+    site = Site(COPY, db1="c1")
+    traffic = Traffic(site)
+    pairs = [traffic.connect("far", "172.16.0.1") for _ in range(6)]
+    site.net.must("gw2", "ovs-appctl dpctl/ct-set-limits default=2")
+    traffic.run(LASTING_S)
+    assert all(pairs)
+    assert sum("snat" in line for line in traffic.established("gw2")) == 2
+    assert state(site, "gw2")["copying"]["refused"] >= 4
+
+
+def test_removed_backend_is_not_revived():
+    site, traffic, _ = with_connections(COPY)
+    site.nbctl("set Load_Balancer vip options:ct_flush=true")
+    traffic.run(1)
+    assert any("172.16.0.50" in line for line in traffic.established("gw2"))
+    site.nbctl("lb-del vip")
+    traffic.run(LEASE_S / 2)
+    assert not any("172.16.0.50" in line for line in traffic.established("gw2"))
+
+
+def test_guests_and_the_provider_network_cannot_reach_the_stream():
+    site, traffic, _ = with_connections(COPY, far="gw2")
+    before = site.net.must("gw2", "ovn-appctl -t ovn-controller debug/packets")
+    payload = bytes((items.Kind.BEGIN, *bytes(9)))
+    frame = b"\xff" * 6 + channel.build(channel.Frame(True, 2**62, 0, 0, 0, payload))[6:]
+    for device in (site.net.vms["own"].guest, site.net.vms["far"].guest, site.net.device("outside")):
+        device.send(frame)
+    traffic.run(1)
+    after = site.net.must("gw2", "ovn-appctl -t ovn-controller debug/packets")
+    counts = [[line for line in text.splitlines() if "CONNECTION_COPIES" in line] for text in (before, after)]
+    assert counts[0] == counts[1] != []
+
+
+def test_log_and_doctor_say_that_the_switch_cannot_copy(monkeypatch):
+    for kind in [kind for kind in dispatch.HANDLERS if kind.__name__ in ("ConnectionsMod", "LastingRequest")]:
+        monkeypatch.delitem(dispatch.HANDLERS, kind)
+    site = Site(COPY)
+    complaint = "ovn-copy-connections has no effect, because the switch refuses"
+    assert complaint in site.log("gw1")
+    assert complaint in site.net.sh("gw1", "pyovn doctor").out
+    assert complaint in site.net.must("c1", "pyovn problems")
+    began = site.net.now
+    site.net.must("gw1", "pyovn drain")
+    assert site.net.now - began < 2
