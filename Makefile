@@ -92,6 +92,7 @@ test-uplinks: $(VENV)/.developing system  ## Test LACP, STP, IPsec and a gateway
 	@sh tests/integration/system.sh --unpack strongswan-charon
 	tests/kernels/run.sh $(firstword $(KERNELS)) bash tests/kernels/uplinks.sh
 	tests/kernels/run.sh $(firstword $(KERNELS)) tests/clouds/enter.sh $(BIN)/python -m pytest tests/integration/test_gateway_module.py
+	tests/kernels/run.sh $(firstword $(KERNELS)) bash -c 'modprobe openvswitch && tests/clouds/enter.sh $(BIN)/python -m pytest tests/integration/test_gateway_copies.py -k survive'
 
 test-kernel-%:
 	for script in $(KERNEL_SCRIPTS); do tests/kernels/run.sh $* bash tests/kernels/$$script.sh || exit 1; done

@@ -82,9 +82,24 @@ class Host(Node):
     The last is in the bridge br-ex, for the physical network `public`.
     """
 
-    def __init__(self, parent, fabric, number, *, is_gateway=False, remote=SOUTHBOUND, upstream=None, certify=None):
-        """For an `ssl:` remote, `certify` takes the chassis name, and returns the arguments of `ovs-vsctl set-ssl`."""
+    def __init__(
+        self,
+        parent,
+        fabric,
+        number,
+        *,
+        is_gateway=False,
+        remote=SOUTHBOUND,
+        upstream=None,
+        certify=None,
+        on_module=False,
+    ):
+        """For an `ssl:` remote, `certify` takes the chassis name, and returns the arguments of `ovs-vsctl set-ssl`.
+
+        Upstream's switch gets its userspace datapath unless `on_module`, because the kernel may lack the module.
+        """
         super().__init__(parent, f"h{number}", upstream)
+        self._is_netdev = bool(upstream) and not on_module
         self.hostname = f"{self.name}.cloud.test"
         self.chassis = str(uuid.uuid5(uuid.NAMESPACE_DNS, self.hostname))
         self.tunnel_address = f"192.168.1.{number}"
@@ -106,23 +121,22 @@ class Host(Node):
         }
         if is_gateway:
             settings["ovn-cms-options"] = "enable-chassis-as-gw"
-        if upstream:
+        if self._is_netdev:
             settings["ovn-bridge-datapath-type"] = "netdev"
             self._add_bridge("br-tunnel", "tunnel")
             self.sh(
                 "ip link set br-tunnel up; "
                 "sysctl -qw net.ipv4.conf.tunnel.arp_ignore=8 net.ipv4.conf.tunnel.rp_filter=1"
             )
-        self.sh(f"ip address add {self.tunnel_address}/24 dev {'br-tunnel' if upstream else 'tunnel'}")
+        self.sh(f"ip address add {self.tunnel_address}/24 dev {'br-tunnel' if self._is_netdev else 'tunnel'}")
         self._add_bridge("br-ex", "public")
         self.vsctl("set Open_vSwitch . " + " ".join(f"external_ids:{key}={value}" for key, value in settings.items()))
         self.start_controller()
 
     def _add_bridge(self, name, device):
-        """Upstream's switch gets its userspace datapath, because the kernel may lack the module."""
         self.vsctl(
             f"add-br {name} -- add-port {name} {device}"
-            + f" -- set Bridge {name} datapath_type=netdev" * bool(self.upstream)
+            + f" -- set Bridge {name} datapath_type=netdev" * self._is_netdev
         )
 
     def start_switch(self, verb="start"):

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import socket
 import struct
 import threading
@@ -221,6 +222,36 @@ class Stream(Pulse):
     def close(self):
         super().close()
         self._sock.close()
+
+
+class Download(Pulse):
+    """Random bytes that a server keeps sending on one TCP connection. The client sends nothing but acknowledgments."""
+
+    def __init__(self, client, server, address):
+        with open_socket(server, address, "tcp") as listener:
+            listener.settimeout(PATIENCE_S)
+            listener.bind((address, 0))
+            listener.listen()
+            self._receiver = open_socket(client, address, "tcp")
+            self._receiver.settimeout(PATIENCE_S)
+            self._receiver.connect(listener.getsockname()[:2])
+            self._sender, _ = listener.accept()
+        super().__init__(f"the download from {address} to {client.name}", self._pass_block, 0.02)
+
+    def _pass_block(self):
+        block = os.urandom(10_000)
+        self._sender.sendall(block)
+        received = b""
+        while len(received) < len(block) and (part := self._receiver.recv(len(block))):
+            received += part
+        if received != block:
+            raise ConnectionError("the download is damaged")
+        return True
+
+    def close(self):
+        super().close()
+        self._sender.close()
+        self._receiver.close()
 
 
 @contextlib.contextmanager

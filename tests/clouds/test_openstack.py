@@ -3,6 +3,7 @@
 The topics follow those of neutron-tempest-plugin.
 """
 
+import contextlib
 import re
 import socket
 import time
@@ -578,6 +579,28 @@ def test_gateway_yields_when_only_its_uplink_is_dead(site, cloud, shop):
         eventually(lambda: cloud.gateway_of(shop.router) is first)
     cloud.await_events()
     site.reaches(site.outside, shop.public, "tcp/80", shop.web3)
+
+
+def test_download_through_snat_survives_the_maintenance_of_both_gateways(site, cloud, shop):
+    first = eventually(lambda: cloud.gateway_of(shop.router))
+    gateways = [first, *(host for host in cloud.hosts[:2] if host is not first)]
+    with contextlib.ExitStack() as stack:
+        for gateway in gateways:
+            stack.enter_context(gateway.configured("ovn-copy-connections", "true"))
+        download = stack.enter_context(contextlib.closing(probes.Download(shop.db1, site.outside, WORLD)))
+        eventually(lambda: (gateways[1].gateway_status()["copying"] or {}).get("copies"))
+        for gateway in gateways:
+            gateway.sh("pyovn drain")
+            download.await_answer()
+            gateway.sh("ovn-ctl stop_controller; ovs-appctl dpctl/flush-conntrack; ovs-ctl stop")
+            download.await_answer()
+            gateway.start_switch()
+            gateway.start_controller()
+            eventually(lambda gateway=gateway: gateway.succeeds("pyovn undrain"))
+            download.await_answer()
+        eventually(lambda: cloud.gateway_of(shop.router) is first)
+        download.await_answer()
+    cloud.await_events()
 
 
 def test_neutron_repairs_rows_that_were_deleted_behind_its_back(site, cloud, shop):

@@ -51,12 +51,15 @@ class Gateways:
     `upstream` is the directory of upstream's installation, if its daemons are to run instead of ours.
     """
 
-    def __init__(self, site, upstream):
+    def __init__(self, site, upstream, *, on_module=False):
         self.site = site
         self.fabric = site.fabric
         self.outside = site.outside
         self.central = site.add(Central(site.directory, site.fabric, upstream))
-        self.hosts = [site.add(Host(site.directory, site.fabric, number, upstream=upstream)) for number in (1, 2, 3)]
+        self.hosts = [
+            site.add(Host(site.directory, site.fabric, number, upstream=upstream, on_module=on_module))
+            for number in (1, 2, 3)
+        ]
         self.first, self.standby, self.compute = self.hosts
         self.gateways = (self.first, self.standby)
         self.vms = {}
@@ -161,10 +164,10 @@ def replace_controller(host, programs=INSTALLATION / "bin"):
 
 
 @contextlib.contextmanager
-def running_gateways(upstream=None):
+def running_gateways(upstream=None, *, on_module=False):
     # The directory has a short path, for the sake of its Unix sockets.
     with (
         tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory,
         contextlib.closing(Site(Path(directory))) as site,
     ):
-        yield Gateways(site, upstream)
+        yield Gateways(site, upstream, on_module=on_module)
