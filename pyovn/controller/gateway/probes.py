@@ -98,6 +98,24 @@ def answer_rules(db: Engine, _: str) -> Iterator[Rule]:
             yield Rule(OFTable.PHYSICAL_TO_LOGICAL, PRIORITY, match, (*untag, TO_CONTROLLER))
 
 
+def _router_macs(db: Engine, ref: str) -> Iterator[tuple[int, str]]:
+    port = db.get(sb.PortBinding, ref)
+    if next_hops(db) and port is not None and duty_of(db, ref) is not None:
+        for entry in parse_address_lists(port.mac):
+            yield entry.mac, ref
+
+
+_ROUTER_MACS = index((SHARED_PORTS, _router_macs))
+
+
+def is_from_own_router(db: Engine, frame: bytes) -> bool:
+    """Whether a frame comes from a router that this host could serve.
+
+    Such a router answers only its standbys. As a next hop, it would so move from one gateway to the other for ever.
+    """
+    return bool(_ROUTER_MACS(db, int.from_bytes(frame[6:12])))
+
+
 def answering_address(frame: bytes) -> IpAddress | None:
     """The address for which an ARP reply or a neighbor advertisement answers; None for any other frame."""
     if ethernet_type(frame) == ARP:

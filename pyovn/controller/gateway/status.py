@@ -56,6 +56,8 @@ class Status(msgspec.Struct, frozen=True, array_like=True):
     """Whether the southbound database has been out of reach for a while."""
     unreached: tuple[int, ...] = ()
     """The `checksum` of the names of up to `MAX_UNREACHED` hosts to which BFD has been down for a while."""
+    without_cards: tuple[str, ...] = ()
+    """The physical networks whose bridges have no card. Their carriers count as up, because a host may route."""
 
     def health(self, uplink: Uplink) -> Health | None:
         """None for a next hop that the gateway does not probe, and whose network has a carrier."""

@@ -147,6 +147,9 @@ def _weakness(db: Engine, duty: Duty, name: str, theirs: Status) -> str:
     for uplink, health in theirs.uplinks:
         if uplink.network in duty.networks and _is_worse(db, health, own.status.health(uplink)):
             return f"on {name}, {failure_of(uplink)}"
+    for network in theirs.without_cards:
+        if network in duty.networks and _needs_card(own.status, theirs, network):
+            return f"on {name}, the bridge of the physical network {network} has no card"
     if theirs.lacks_database and own.has_database and not own.failed:
         # Outdated rows are bad enough to end a drain, but better than a dead uplink.
         return f"{name} does not reach the southbound database"
@@ -155,6 +158,14 @@ def _weakness(db: Engine, duty: Duty, name: str, theirs: Status) -> str:
             for host in _REACHED(db, number):
                 return f"{name} has no working tunnel to {host}"
     return ""
+
+
+def _needs_card(ours: Status, theirs: Status, network: str) -> bool:
+    """Whether this host reaches a network through a card, and no probe shows that the successor does so without one."""
+    if network in ours.without_cards or ours.health(Uplink(network)) is Health.DOWN:
+        return False
+    probed = [health for uplink, health in theirs.uplinks if uplink.network == network and uplink.next_hop]
+    return Health.UP not in probed
 
 
 def _is_worse(db: Engine, theirs: Health, ours: Health | None) -> bool:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.gateway.duties import NETWORKS
-from pyovn.controller.gateway.probes import Probe, plugs_of, source_mac
+from pyovn.controller.gateway.probes import Probe, is_from_own_router, plugs_of, source_mac
 from pyovn.controller.gateway.settings import NextHop, next_hops
 from pyovn.controller.gateway.status import Health, Uplink
 from pyovn.controller.host.patch import bridge_of
@@ -156,6 +156,8 @@ class Uplinks:
 
     def receive(self, request: Request, now: float) -> bool:
         """Handle a frame for a probe's MAC address; returns whether it is an answer."""
+        if is_from_own_router(self._db, request.frame):
+            return False
         return any(probe.receive(request.frame, now) for probe in self._probes.values())
 
     def health(self, now: float) -> dict[Uplink, Health]:
@@ -165,6 +167,10 @@ class Uplinks:
             uplink = Uplink(next_hop.network, str(next_hop.address))
             found[uplink] = max(probe.health(now), found[uplink.carrier])
         return found
+
+    def without_cards(self) -> tuple[str, ...]:
+        """The networks whose bridges have no card."""
+        return tuple(network for network in sorted(self._carriers) if not cards_of(self._db, network))
 
     def is_watched(self, uplink: Uplink) -> bool:
         """Whether the uplink's failure is a reason to yield. The others only count against a successor."""

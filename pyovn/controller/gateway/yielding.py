@@ -180,6 +180,7 @@ class Gateway:
             uplinks=tuple(told),
             lacks_database=is_lasting and not self._is_connected,
             unreached=tuple(map(checksum, unreached)),
+            without_cards=self.uplinks.without_cards(),
         )
         down = [uplink for uplink, state in sorted(watched.items()) if state is Health.DOWN]
         # The next hops behind a lost carrier are no failures of their own.

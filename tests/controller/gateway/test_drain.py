@@ -175,3 +175,14 @@ def test_successor_announces_the_routers_only_when_it_has_their_flows(monkeypatc
     monkeypatch.setattr("pyovn.controller.controller.UNITS_A_TURN", 1)
     (lost_s,) = site.lost(5, lambda: site.set(DRAIN, "gw1"), INBOUND)
     assert site.holder() == "gw2" and lost_s <= MOVE_S
+
+
+def test_drain_refuses_a_standby_whose_bridge_has_no_card():
+    site = Site()
+    site.net.must("gw2", "ovs-vsctl del-port eth1")
+    outcome = site.net.sh("gw1", "pyovn drain")
+    assert outcome.status == 1 and "on gw2, the bridge of the physical network outside has no card" in outcome.out
+    assert site.lost(1, None, OUT) == [0]
+
+    site.net.must("gw1", "ovs-vsctl del-port eth1")
+    assert site.net.sh("gw1", "pyovn drain").status == 0, "hosts that route for their bridges are equal"

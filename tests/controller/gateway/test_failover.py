@@ -360,3 +360,31 @@ def test_standby_that_is_cut_off_does_not_keep_the_inbound_traffic(delay_s):
     site.net.cable("gw3", "down")
     site.net.wait(10)
     assert site.lost(1, None, SECOND_INBOUND) == [0]
+
+
+def test_gateway_keeps_a_working_network_that_has_no_card_on_the_standby():
+    site = Site(FAILOVER)
+    site.add_second_router("gw1", "gw2")
+    site.net.must("gw2", "ovs-vsctl del-port eth2")
+    assert site.lost(5, lambda: site.link("down", "gw1"), SECOND_OUT) == [0]
+
+
+@pytest.mark.parametrize("address", ["172.16.0.10", "172.16.0.20"], ids=["router port", "floating IP"])
+def test_routers_own_address_as_a_next_hop_moves_nothing(address):
+    site = Site(f"ovn-uplink-probe=outside:{address}")
+    claims = site.claims()
+    site.net.wait(30)
+    assert site.claims() == claims
+    assert f"the next hop {address} on the physical network outside does not" in site.net.must("c1", "pyovn problems")
+
+
+@pytest.mark.xfail(reason="the two routers used to meet inside the gateway, and now need its uplink", strict=True)
+def test_router_without_a_standby_still_reaches_one_that_has_moved():
+    site = Site(FAILOVER)
+    site.net.switch("lab", "10.0.3.0/24")
+    site.net.vm("vm2", "lab", host="c1", address="10.0.3.2")
+    site.net.router("r2", "lab", outside="172.16.0.11/24", gateway="gw1")
+    site.settle()
+    site.link("down", "gw1")
+    site.net.wait(5)
+    assert site.lost(1, None, Path("vm2", "172.16.0.20")) == [0]
