@@ -153,7 +153,7 @@ def test_host_without_the_northbound_database_names_only_the_acls_that_log():
 
     cloud.nbctl("set ACL no-ping log=true")
     cloud.net.sh("vm1", ping("10.0.1.3"))
-    assert total(cloud.exporters["node2"].scrape(), f"acl_packets acl={ident} name=no-ping") == 2 * PINGS
+    assert total(cloud.exporters["node2"].scrape(), f"acl_packets acl={ident} name=no-ping") == PINGS
 
 
 @pytest.mark.parametrize(
@@ -234,3 +234,26 @@ def test_backend_does_not_get_the_connections_of_the_bucket_whose_counters_it_in
     cloud.net.must("node1", f"ovs-ofctl -O OpenFlow15 mod-group br-int '{swapped}'")
     query = "backend_connections vip=10.0.9.7:80"
     assert total(before, query) == 3 and select(cloud.scrape(), query) == select(before, query)
+
+
+@pytest.mark.parametrize(("key", "kept"), [("neutron:port_name", 3), ("neutron:project_id", 0)])
+def test_series_with_a_new_label_has_none_of_the_old_packets(cloud, key, kept):
+    query = "floating_ip_packets address=172.16.0.20 direction=in"
+    cloud.nbctl(f"set Logical_Switch_Port vm1 'external_ids:\"{key}\"=old'")
+    cloud.scrape()
+    cloud.net.must("outside", ping("172.16.0.20"))
+    assert total(cloud.scrape(), query) == 3
+
+    cloud.net.must("outside", ping("172.16.0.20"))
+    cloud.nbctl(f"set Logical_Switch_Port vm1 'external_ids:\"{key}\"=new'")
+    assert total(cloud.scrape(), query) == kept
+    cloud.net.must("outside", ping("172.16.0.20"))
+    assert total(cloud.scrape(), query) == kept + 3
+
+
+def test_gateway_port_towards_the_vms_has_no_series(cloud):
+    """ovn-kubernetes has such a port on each node."""
+    cloud.nbctl("lrp-set-gateway-chassis r1-db node1")
+    samples = cloud.scrape()
+    assert total(samples, "gateway_port_packets port=r1-db") is None
+    assert total(samples, "gateway_port_packets port=r1-outside") == 0

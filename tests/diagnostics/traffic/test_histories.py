@@ -31,6 +31,7 @@ class History:
         net.wait(15)
         self.exporters = {host: Exporter(net, host, reads_northbound=host != "node3") for host in HOSTS}
         self.latest = {host: [] for host in HOSTS}
+        self.ended = []
         self.priority = 20
         self.extra_acls = 0
         self.acl = self.nbctl("--bare --columns=_uuid find ACL name=no-ping")[:8]
@@ -73,10 +74,13 @@ class History:
             with suppress(CannotCheck):
                 samples = exporter.scrape()
                 assert_none_has_fallen(self.latest[host], samples)
+                present = by_identity(samples)
+                self.ended += [sample for sample in self.latest[host] if identity(sample) not in present]
                 self.latest[host] = samples
 
     def sums(self):
-        samples = [sample for some in self.latest.values() for sample in some]
+        """Like `increase` in Prometheus, this includes the series that have ended, as when an ACL got a name."""
+        samples = [sample for some in (self.ended, *self.latest.values()) for sample in some]
         return {query: total(samples, query) for query in self.captures}
 
     def truth(self):
@@ -139,11 +143,15 @@ class History:
         self.net.wait(3)
 
 
-def assert_none_has_fallen(before, after):
-    def by_identity(samples):
-        """An ACL's name comes and goes with its logging, on a host without the northbound database."""
-        return {(each.metric, *sorted((each.labels | {"name": ""}).items())): each.value for each in samples}
+def identity(sample):
+    return sample.metric, *sorted(sample.labels.items())
 
+
+def by_identity(samples):
+    return {identity(sample): sample.value for sample in samples}
+
+
+def assert_none_has_fallen(before, after):
     earlier = by_identity(before)
     assert {key: value for key, value in by_identity(after).items() if value < earlier.get(key, 0)} == {}
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pyovn.diagnostics.tools.traffic.attribution import Attribution
 from pyovn.diagnostics.tools.traffic.ledger import Ledger
 from pyovn.diagnostics.tools.traffic.reading import FlowKey, Switch, read
-from pyovn.diagnostics.tools.traffic.series import Entry
+from pyovn.diagnostics.tools.traffic.series import Amount, Entry, Labels, Subject
 
 
 class Meter:
@@ -16,6 +16,7 @@ class Meter:
     def __init__(self, clock: Callable[[], float], *, from_zero: bool) -> None:
         self._clock = clock
         self._ledger = Ledger(from_zero=from_zero)
+        self._latest: dict[Subject, Entry] = {}
         self._deleted_while_reading: list[FlowKey] | None = None
 
     def note_deletion(self, key: FlowKey) -> None:
@@ -32,14 +33,29 @@ class Meter:
         not fall.
         """
         self._read(switch, attribution)
-        entries = []
+        entries = {}
         for subject, amounts in list(self._ledger.totals.items()):
             labels = attribution.labels(subject)
             if labels is None:
                 del self._ledger.totals[subject]
-            else:
-                entries.append(Entry(subject.kind, labels, dict(amounts)))
-        return entries
+                continue
+            before = self._latest.get(subject)
+            if before is not None and before.labels != labels:
+                self._begin_new_series(subject, before, labels)
+            entries[subject] = Entry(subject.kind, labels, dict(amounts))
+        self._latest = entries
+        return list(entries.values())
+
+    def _begin_new_series(self, subject: Subject, before: Entry, labels: Labels) -> None:
+        """Take out the packets that were exported under other labels.
+
+        If the tenant has changed, the packets since then go too, because nothing tells whose they were.
+        """
+        amounts = self._ledger.totals[subject]
+        has_same_tenant = labels.get("tenant") == before.labels.get("tenant")
+        for events, total in amounts.items():
+            old = before.amounts.get(events, Amount()) if has_same_tenant else total
+            amounts[events] = Amount(total.packets - old.packets, total.bytes - old.bytes)
 
     def _read(self, switch: Switch, attribution: Attribution) -> None:
         """Add a reading to the ledger.

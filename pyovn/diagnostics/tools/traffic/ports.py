@@ -95,15 +95,19 @@ class Ports:
 
     @cached_property
     def _gateway_ports(self) -> set[str]:
-        """The names of the distributed gateway ports, and of the gateway routers' ports on physical networks."""
+        """The names of the distributed gateway ports and the gateway routers' ports that are on physical networks."""
         ports = self._rows.ports.values()
         physical = {port.datapath for port in ports if port.type == "localnet"}
         names = set()
         for port in ports:
             if port.type == "chassisredirect" and self._is_on_router(port):
-                names.add(PortOptions.distributed_port(port.options))
-            elif port.type == "l3gateway" and (peer := self._rows.peer_of(port)) and peer.datapath in physical:
-                names.add(port.logical_port)
+                gateway = self._rows.ports.get(PortOptions.distributed_port(port.options))
+            elif port.type == "l3gateway":
+                gateway = port
+            else:
+                continue
+            if gateway and (peer := self._rows.peer_of(gateway)) and peer.datapath in physical:
+                names.add(gateway.logical_port)
         return names
 
     def _is_on_router(self, port: sb.PortBinding) -> bool:
