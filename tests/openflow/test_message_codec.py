@@ -19,10 +19,12 @@ from pyovn.openflow.match import ANY, Match
 from pyovn.openflow.message import OF10, OF13, OF14, OF15, Message
 from pyovn.openflow.message_codec import VERSIONS, decode, encode
 from pyovn.openflow.message_registry import FORMS, Printing, find_form
+from pyovn.openflow.messages import connection_records as records
 from pyovn.openflow.text.action_text import format_actions, parse_actions
 from pyovn.openflow.text.match_text import parse_match
 from pyovn.openflow.text.message_text import format_bytes
 from pyovn.openflow.versions import OF11, OF12
+from pyovn.packet import connection_record
 from tests.openflow.samples import ACTIONS, RECORDED, matches
 
 UDP = parse_match("udp,reg14=0x1,metadata=0x1,tp_src=68")
@@ -166,6 +168,7 @@ UPDATES = (
     m.FlowUpdate(m.FlowEvent.DELETED, UDP, (Output(7),), 1, 2, 3, 4, 5, 2),
     m.FlowUpdate(m.FlowEvent.ABBREV, xid=9),
 )
+RECORD = bytes(connection_record.SIZE)
 EXPORTER = m.IpfixStats(tuple(range(10)), 4)
 OTHERS: list[tuple[Message, set[int]]] = [
     (m.FlowMod(PLAIN, (Output(7),), cookie=5), ALL),
@@ -200,6 +203,10 @@ OTHERS: list[tuple[Message, set[int]]] = [
     (m.RequestForward(m.MeterMod(m.MeterCommand.ADD, 5)), NEW),
     *((message, ALL) for message in (m.IpfixBridgeRequest(), m.IpfixBridgeReply(EXPORTER))),
     *((message, ALL) for message in (m.IpfixFlowRequest(), m.IpfixFlowReply((EXPORTER,)))),
+    (records.LastingRequest(7, b"\0\1"), ALL),
+    (records.LastingReply(7, 1, RECORD), ALL),
+    (records.ConnectionsMod(1, 600, RECORD), ALL),
+    (records.ConnectionsModReply(RECORD), ALL),
 ]
 CASES = [
     (message, version)

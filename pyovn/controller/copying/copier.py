@@ -110,10 +110,11 @@ class _Work:
     def _enter(self, zone: Zone, now: float) -> None:
         before = self._zones.get(zone.id)
         if zone.role.is_active:
+            inherited: set[bytes] = set()
             if before is not None and not before.role.is_active:
-                self.receiver.take_over(before)
+                inherited = self.receiver.take_over(before)
                 self._must_write = self.writes.queued
-            self.sender.activate(zone)
+            self.sender.activate(zone, inherited)
         elif zone.role.source is not None or zone.role.is_orphaned:
             originals = self._leave(before) if before is not None and before.role.is_active else set()
             self.receiver.follow(zone, now, originals)

@@ -75,12 +75,13 @@ class Receiver:
         self.count -= len(copies.records)
         return copies.records
 
-    def take_over(self, zone: Zone) -> None:
-        """Make a zone's copies ordinary connections."""
+    def take_over(self, zone: Zone) -> set[bytes]:
+        """Make a zone's copies ordinary connections; returns them."""
         records = self.release(zone)
         for protocol, timeout_s in TIMEOUTS_S.items():
             chosen = [record for record in records if connection_record.protocol_of(record) == protocol]
             self._writes.append(Change.RENEW, chosen, timeout_s)
+        return records
 
     def subscribe_again(self, peer: str) -> None:
         """Repeat the subscriptions at a peer, whose stream has begun anew."""

@@ -37,6 +37,8 @@ class Scans:
         self.zones: frozenset[int] = frozenset()
         """The zones of the scan that is under way; empty between scans."""
         self._wanted: set[int] = set()
+        self._inherited: dict[int, set[bytes]] = {}
+        """The copies that this host has taken over, for the zones that have not yet been scanned."""
         self._dropped: set[int] = set()
         """The zones that were dropped during this scan."""
         self._all_lasting: set[bytes] = set()
@@ -46,8 +48,9 @@ class Scans:
         self._examined = 0
         self._starts_at = 0.0
 
-    def add(self, zone: int) -> None:
+    def add(self, zone: int, inherited: set[bytes]) -> None:
         self._wanted.add(zone)
+        self._inherited[zone] = inherited
 
     def drop(self, zone: int) -> set[bytes]:
         """Stop scanning a zone; returns its lasting connections."""
@@ -55,7 +58,7 @@ class Scans:
         self._dropped.add(zone)
         records = self.lasting.pop(zone, set())
         self._all_lasting -= records
-        return records
+        return records | self._inherited.pop(zone, set())
 
     def due(self) -> float:
         """The time at which the table should read the next part."""
@@ -94,6 +97,7 @@ class Scans:
         changes = Changes({}, {}, first_scanned)
         for zone in first_scanned:
             self.lasting[zone] = set()
+            del self._inherited[zone]
         for zone, records in _by_zone(self._unseen).items():
             if zone in scanned:
                 self.lasting[zone].difference_update(records)

@@ -30,10 +30,10 @@ class Sender:
         self._subscriptions: dict[str, dict[bytes, Subscription]] = {}
         """For each peer, its subscriptions by the id of the zone. They may arrive before this host is active."""
 
-    def activate(self, zone: Zone) -> None:
-        """Begin to serve a zone, or note its new role."""
+    def activate(self, zone: Zone, inherited: set[bytes]) -> None:
+        """Begin to serve a zone with the copies that it had, or note its new role."""
         if zone.id not in self._active:
-            self.scans.add(zone.number)
+            self.scans.add(zone.number, inherited)
         self._active[zone.id] = zone
         self._ids[zone.number] = zone.id
         for peer, subscriptions in self._subscriptions.items():

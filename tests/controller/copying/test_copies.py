@@ -235,3 +235,21 @@ def test_log_and_doctor_say_that_the_switch_cannot_copy(monkeypatch):
     began = site.net.now
     site.net.must("gw1", "pyovn drain")
     assert site.net.now - began < 2
+
+
+@pytest.mark.parametrize("delay_s", [0, 0.3, 0.6])
+def test_standby_that_was_active_for_a_moment_keeps_no_stale_copy(delay_s):
+    """The delay decides which BFD session of the standby ends first, when it is cut off."""
+    site = Site(COPY, db1="c1")
+    site.nbctl("lr-nat-del r1 dnat_and_snat")
+    site.add_second_router("gw2", "gw1")
+    traffic = Traffic(site)
+    pair = traffic.connect("far", "172.16.0.1")
+    traffic.run(LASTING_S + delay_s)
+    site.net.cable("gw2", "down")
+    traffic.run(15)
+    pair.client.abort()
+    traffic.run(1)
+    site.net.cable("gw2", "up")
+    traffic.run(30)
+    assert traffic.established("gw2") == set()

@@ -146,7 +146,7 @@ def test_only_the_active_gateway_of_a_zone_can_add_to_it():
 def test_only_a_member_of_the_routers_group_gets_its_connections():
     sent = []
     sender = Sender(lambda peer, item: sent.append((peer, item.kind)))
-    sender.activate(Zone(ZONE_ID, 7, None, Role(("self", "member"), is_active=True)))
+    sender.activate(Zone(ZONE_ID, 7, None, Role(("self", "member"), is_active=True)), set())
     for peer in ("member", "stranger"):
         sender.receive(peer, Item(Kind.SUBSCRIBE, ZONE_ID))
     for records in ([record(1)], []):
