@@ -49,6 +49,11 @@ CASES = {
     "OvnTunnelDown": ({"ovs_bfd_up": "1x10 0x9"}, {"ovs_bfd_up": "1x19 0"}),
     "OvnNextHopDown": ({"ovn_route_bfd_up": "1x10 0x9"}, {"ovn_route_bfd_up": "1x19 0"}),
     "OvnUplinkDown": ({"ovn_uplink_up": "1x10 0x9"}, {"ovn_uplink_up": "1x19 0"}),
+    "OvnGatewayYielded": tuple(
+        {"ovn_gateway_yielding": "0x10 1x9", "ovn_gateway_drained": drained} for drained in ("0x20", "1x20")
+    ),
+    "OvnGatewayCannotYield": ({"ovn_gateway_blocked": "0x10 1x9"}, {"ovn_gateway_blocked": "0x19 1"}),
+    "OvnGatewayLeftDrained": ({"ovn_gateway_drained": "1x1500"}, {"ovn_gateway_drained": "0x100 1x1400"}),
     "OvnUnderlayDown": ({"ovn_underlay_up": "1x10 0x9"}, {"ovn_underlay_up": "1x19 0"}),
     "OvnNorthdLagging": ({NORTH: "1+1x20", SOUTH: "5x20"}, {NORTH: "10+10x20", SOUTH: "9+10x20"}),
     "OvnHostLagging": ({SOUTH: "5x10 6x9", CHASSIS: "5x20"}, {SOUTH: "10+10x20", CHASSIS: "9+10x20"}),
@@ -75,6 +80,8 @@ CASES = {
 """For each alert, two sets of series with one sample a minute. After 20 minutes, the first set fires only that alert,
 and the second none.
 """
+MINUTES = {"OvnGatewayLeftDrained": 1500}
+"""The alerts that need longer than 20 minutes."""
 
 PRIVATE_MACHINE = """
 mount -t tmpfs none /run; ip link set lo up; ip address add 192.0.2.1/32 dev lo; ip address add 192.0.2.11/32 dev lo
@@ -95,7 +102,7 @@ ovn-ctl start_sb_relay_ovsdb --db-sb-relay-remote=unix:/run/OVN/RUN/ovnsb_db.soc
 ovn-ctl join
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=host1 -days 10 -keyout /run/key.pem -out /run/cert.pem
 ovs-vsctl set-ssl /run/key.pem /run/cert.pem /run/cert.pem
-ovs-vsctl add-br br-ex -- set open . external_ids:ovn-bridge-mappings=physnet1:br-ex
+ovs-vsctl add-br br-ex -- set open . external_ids:ovn-bridge-mappings=physnet1:br-ex external_ids:ovn-uplink-failover=true
 ovs-vsctl add-port br-ex peer -- set interface peer type=geneve options:remote_ip=192.0.2.11 bfd:enable=true
 ovn-nbctl lr-add r -- lrp-add r out 02:00:00:00:09:01 10.9.0.1/24 -- --bfd lr-route-add r 0.0.0.0/0 10.9.0.2 out
 ovn-nbctl --wait=sb set Logical_Router r options:chassis=none
@@ -131,7 +138,7 @@ def path():
     return f"{Path(sys.executable).parent}:{DEBIAN}/bin:{SYSTEM_PATH}"
 
 
-def rule_test(series, alerts):
+def rule_test(series, alerts, minutes=20):
     def labelled(name):
         metric, _, labels = name.removesuffix("}").partition("{")
         return f'{metric}{{job="ovn",instance="a",{labels}}}'
@@ -141,7 +148,11 @@ def rule_test(series, alerts):
         "interval": "1m",
         "input_series": [{"series": labelled(name), "values": values} for name, values in series.items()],
         "promql_expr_test": [
-            {"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "20m", "exp_samples": firing}
+            {
+                "expr": 'count by (alertname) (ALERTS{alertstate="firing"})',
+                "eval_time": f"{minutes}m",
+                "exp_samples": firing,
+            }
         ],
     }
 
@@ -158,7 +169,8 @@ def assert_rule_tests_pass(path, folder, tests):
 @pytest.mark.parametrize("alert", RULES)
 def test_each_alert_fires_for_its_fault_and_not_for_a_harmless_condition(path, tmp_path, alert):
     faulty, harmless = CASES[alert]
-    assert_rule_tests_pass(path, tmp_path, [rule_test(faulty, [alert]), rule_test(harmless, [])])
+    minutes = MINUTES.get(alert, 20)
+    assert_rule_tests_pass(path, tmp_path, [rule_test(faulty, [alert], minutes), rule_test(harmless, [], minutes)])
 
 
 def test_database_restore_that_lowers_nb_cfg_fires_no_alert(path, tmp_path):
