@@ -10,6 +10,7 @@ import pytest
 from pyovn.openflow.message import CtFlush, Message, PacketIn, Resume, TableFeaturesReply
 from pyovn.openflow.message_codec import encode
 from pyovn.openflow.message_registry import Printing
+from pyovn.openflow.messages import connection_records
 from pyovn.openflow.text.match_text import format_flow
 from pyovn.openflow.text.message_text import format_bytes
 from pyovn.packet.flow import parse_flow
@@ -21,8 +22,10 @@ from tests.waiting import PATIENCE_S
 
 def _is_private(message: Message) -> bool:
     """Whether upstream cannot decode the sample: the format of continuations is specific to each implementation, and
-    upstream rejects partial table features.
+    upstream rejects partial table features. The messages for copies of connections are pyovn's own.
     """
+    if type(message).__module__ == connection_records.__name__:
+        return True
     packet = message.packet if isinstance(message, Resume) else message
     return isinstance(packet, TableFeaturesReply) or (isinstance(packet, PacketIn) and bool(packet.continuation))
 

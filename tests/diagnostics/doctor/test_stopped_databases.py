@@ -78,7 +78,7 @@ def test_metrics_cover_the_local_servers_although_the_environment_lists_a_cluste
     system = Stopped(files, REMOTE)
     system.state |= {"version": ""} if is_up else {}
     monkeypatch.setattr(metrics, "LocalSystem", lambda timeout_s, limit_s: system)
-    monkeypatch.setattr(collectors, "_collectors", lambda node: [daemons])
+    monkeypatch.setattr(collectors, "_collectors", lambda node, read_traffic: [daemons])
     for name, value in (ENV | CLUSTER).items():
         monkeypatch.setenv(name, value)
     assert metrics.main([]) == 0
