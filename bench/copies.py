@@ -87,6 +87,7 @@ def short_connections(client: Machine, server: Machine, rate: int) -> Iterator[l
 
     with server.socket(socket.AF_INET, socket.SOCK_STREAM) as listener:
         listener.settimeout(1)
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         listener.bind((UPLINK, SHORT_PORT))
         listener.listen()
         thread = threading.Thread(target=run, args=(listener,))
