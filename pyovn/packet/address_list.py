@@ -126,8 +126,8 @@ def parse_socket_address(text: str) -> SocketAddress | None:
     return SocketAddress(ip, port)
 
 
-def join_port(address: str, port: int) -> str:
-    """Format `IP:PORT` or `[IP]:PORT`, or only `IP` for the port 0."""
+def join_port(address: str, port: int | str) -> str:
+    """Format `IP:PORT` or `[IP]:PORT`, or only `IP` for the number 0 or an empty port."""
     if not port:
         return address
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from pyovn.diagnostics.model.clouds import known
 from pyovn.diagnostics.tools.traffic.rows import BALANCER_STAGES, Rows, stage_of
 from pyovn.diagnostics.tools.traffic.series import Count, Kind, Labels, Series, Vip, subject_of
-from pyovn.packet.address_list import canonical_ip, split_port
+from pyovn.packet.address_list import canonical_ip, join_port, split_port
 from pyovn.schemas import nb, sb
 
 _IS_NEW = re.compile(r"(?<!!)ct\.new")
@@ -34,10 +34,7 @@ _VARIABLE = "^"
 def endpoint(text: str) -> str:
     """A VIP or backend in its standard spelling. It may contain template variables."""
     address, port = split_port(text.strip())
-    address = canonical_ip(address)
-    if not port:
-        return address
-    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+    return join_port(canonical_ip(address), port)
 
 
 class _Service(NamedTuple):
