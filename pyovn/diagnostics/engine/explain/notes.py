@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.fix import line_of
+from pyovn.catalogue.fix import line_of, nbctl
 from pyovn.catalogue.reports import unbound_ports
 from pyovn.catalogue.tunnels import small_mtu, tunnel_overhead
 from pyovn.core.listing import some_of
@@ -27,7 +27,6 @@ from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.endpoints.translations import is_inside_address
 from pyovn.diagnostics.model.network.addresses import is_private, is_within
 from pyovn.diagnostics.model.network.view import MACHINES, PAIRED
-from pyovn.diagnostics.model.network.words import nbctl
 from pyovn.diagnostics.model.outside.machines import is_on_internet, stated_ports
 from pyovn.diagnostics.model.outside.routers import external_gateways, stated_machines
 from pyovn.logical.uses import action_uses

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from pyovn.catalogue.fault import Fate, Fault, Row, lost_if
-from pyovn.catalogue.fix import Blank, Guess
+from pyovn.catalogue.fix import Blank, Guess, nbctl
 from pyovn.catalogue.neutron import is_of_network, left_out_of_dhcp
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.answer import decide
@@ -34,7 +34,7 @@ from pyovn.diagnostics.model.endpoints.names import addresses_of_record
 from pyovn.diagnostics.model.network.addresses import PortAddress, is_within, mac_in
 from pyovn.diagnostics.model.network.errors import Unclear
 from pyovn.diagnostics.model.network.stages import PORT_SECURITY
-from pyovn.diagnostics.model.network.words import any_address, called, nbctl, place
+from pyovn.diagnostics.model.network.words import any_address, called, place
 from pyovn.diagnostics.model.outside.leases import routing_tables
 from pyovn.logical.lexer import quote
 from pyovn.northd.problems.dhcp import missing_options, wrong_options

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from enum import IntEnum
 from typing import ClassVar, TypeAlias
 
-from pyovn.catalogue.fix import Fix, Rewrite, chained, notes_of, only_advice, with_blanks
+from pyovn.catalogue.fix import Fix, Rewrite, chained, command, notes_of, only_advice, with_blanks
 from pyovn.core.value import Value
 from pyovn.diagnostics.model.clouds import needs
 from pyovn.diagnostics.model.clouds.changes import TERMS, in_terms
@@ -15,7 +15,7 @@ from pyovn.diagnostics.model.clouds.needs import Allow, Need
 from pyovn.diagnostics.model.database.fetch import elements
 from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.network.view import OUTWARD, ReadNetwork
-from pyovn.diagnostics.model.network.words import CIDR, any_address, cidr_note, command
+from pyovn.diagnostics.model.network.words import CIDR, any_address, cidr_note
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 

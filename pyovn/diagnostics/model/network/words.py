@@ -6,13 +6,8 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
-from pyovn.catalogue.fix import Blank, Fix, Need, with_blanks
-from pyovn.catalogue.fix import atom as atom
-from pyovn.catalogue.fix import command as command
-from pyovn.catalogue.fix import nbctl as nbctl
+from pyovn.catalogue.fix import Blank, Fix, Need, atom, command, nbctl, with_blanks
 from pyovn.catalogue.hosts import title_of
-from pyovn.core.listing import counted as counted
-from pyovn.core.listing import some_of as some_of
 from pyovn.diagnostics.model.database.ports import Datapath, LogicalPort
 from pyovn.schemas import sb
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import command
 from pyovn.core.listing import counted
 from pyovn.diagnostics.model.network.provenance import Copy, Provenance
-from pyovn.diagnostics.model.network.words import command
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
 )

@@ -11,9 +11,9 @@ from contextlib import suppress
 from functools import partial
 
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import Blank, Fix, chained, parse_line, setting_fix
+from pyovn.catalogue.fix import Blank, Fix, chained, command, parse_line, setting_fix
 from pyovn.core.listing import counted
-from pyovn.diagnostics.model.network.words import command, vsctl
+from pyovn.diagnostics.model.network.words import vsctl
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
     host_note,

@@ -8,9 +8,9 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import Blank, Fix, command
+from pyovn.catalogue.fix import Blank, Fix, command, nbctl
 from pyovn.diagnostics.model.network.view import datapath_of
-from pyovn.diagnostics.model.network.words import nbctl, set_port
+from pyovn.diagnostics.model.network.words import set_port
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
     host_note,

@@ -11,11 +11,10 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import Blank, Fix, address_atom
+from pyovn.catalogue.fix import Blank, Fix, address_atom, command
 from pyovn.catalogue.hosts import Host
 from pyovn.core.listing import some_of
 from pyovn.core.remote import RemoteError, parse_remote
-from pyovn.diagnostics.model.network.words import command
 from pyovn.diagnostics.tools.doctor.daemons import are_all_behind
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,

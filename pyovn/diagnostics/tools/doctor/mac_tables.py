@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fix import command
 from pyovn.diagnostics.model.network.addresses import macs_in
-from pyovn.diagnostics.model.network.words import command
 from pyovn.diagnostics.tools.doctor.findings import (
     host_note,
 )

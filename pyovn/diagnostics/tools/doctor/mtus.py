@@ -8,9 +8,9 @@ from functools import cache, partial
 from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import Fix, chained
+from pyovn.catalogue.fix import Fix, chained, command
 from pyovn.catalogue.tunnels import small_mtu
-from pyovn.diagnostics.model.network.words import command, vsctl
+from pyovn.diagnostics.model.network.words import vsctl
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
     host_note,

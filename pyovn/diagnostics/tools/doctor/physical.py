@@ -6,14 +6,14 @@ import json
 from collections.abc import Callable, Collection, Iterator
 
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import Blank, Fix, chained, joined
+from pyovn.catalogue.fix import Blank, Fix, chained, command, joined
 from pyovn.catalogue.hosts import as_similar_name, mapping_fix, missing_bridge, unmapped
 from pyovn.core.listing import counted, some_of
 from pyovn.core.management import COMPARE_FLOWS, COMPARISON_S, FLOW_DIFFERENCES
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.reach.walk import RESIDENT
 from pyovn.diagnostics.model.network.addresses import PortAddress, addresses_in, parse_address
-from pyovn.diagnostics.model.network.words import command, nearest, vsctl
+from pyovn.diagnostics.model.network.words import nearest, vsctl
 from pyovn.diagnostics.tools.doctor import next_hops
 from pyovn.diagnostics.tools.doctor.findings import (
     from_catalogue,

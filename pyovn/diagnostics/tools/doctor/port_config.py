@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from pyovn.catalogue.fault import Fault
-from pyovn.diagnostics.model.network.words import command
+from pyovn.catalogue.fix import command
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
 )

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import Blank, Guess, chained, northbound_changes
+from pyovn.catalogue.fix import Blank, Guess, chained, command, northbound_changes
 from pyovn.catalogue.placement import changed_hostname
 from pyovn.catalogue.ports import (
     Port,
@@ -22,7 +22,7 @@ from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.model.clouds.known import is_left_plugged
 from pyovn.diagnostics.model.network.addresses import addresses_in, macs_in
-from pyovn.diagnostics.model.network.words import command, nearest, vsctl
+from pyovn.diagnostics.model.network.words import nearest, vsctl
 from pyovn.diagnostics.tools.doctor.findings import (
     from_catalogue,
     host_fault,

@@ -9,8 +9,7 @@ from functools import partial
 from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import Blank, chained, line_of
-from pyovn.diagnostics.model.network.words import command
+from pyovn.catalogue.fix import Blank, chained, command, line_of
 from pyovn.diagnostics.tools.doctor.daemons import older_cluster
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,

@@ -10,12 +10,11 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.catalogue.fix import Blank, Fix, joined
+from pyovn.catalogue.fix import Blank, Fix, atom, command, joined
 from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.core.remote import OVSDB_PORT
 from pyovn.diagnostics.model.network.addresses import parse_address
-from pyovn.diagnostics.model.network.words import atom, command
 from pyovn.diagnostics.tools.doctor.node import RELAY, SOUTHBOUND, Node
 from pyovn.diagnostics.tools.doctor.services import with_its_options
 from pyovn.diagnostics.tools.doctor.system import CannotCheck

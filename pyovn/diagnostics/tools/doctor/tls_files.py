@@ -8,9 +8,8 @@ from datetime import UTC, datetime
 from functools import partial
 
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import Blank, Fix, Variable
+from pyovn.catalogue.fix import Blank, Fix, Variable, command
 from pyovn.core.tls_settings import EXPIRY_WARNING_S, revocation_file, revocation_marker
-from pyovn.diagnostics.model.network.words import command
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
     host_note,

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 
 from pyovn.catalogue.entries import with_member
 from pyovn.catalogue.fault import Fault, Row
-from pyovn.catalogue.fix import Blank, Fix, setting_fix
+from pyovn.catalogue.fix import Blank, Fix, atom, command, setting_fix
 from pyovn.catalogue.hosts import Host
 from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.placement import GATEWAYS, Gateway, without_host
@@ -17,7 +17,7 @@ from pyovn.catalogue.uplinks import without_transit_gateway
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.model.network.addresses import parse_address
 from pyovn.diagnostics.model.network.view import datapath_of
-from pyovn.diagnostics.model.network.words import atom, called, command, vsctl
+from pyovn.diagnostics.model.network.words import called, vsctl
 from pyovn.diagnostics.tools.doctor.findings import (
     from_catalogue,
     from_probe,

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.entries import with_entry
 from pyovn.catalogue.fault import Fate, Fault, Row
-from pyovn.catalogue.fix import Blank, Fix, Guess
+from pyovn.catalogue.fix import Blank, Fix, Guess, nbctl
 from pyovn.catalogue.hosts import runs_controller
 from pyovn.catalogue.uplinks import missing_localnet, without_transit_gateway
 from pyovn.core.value import replace
@@ -39,7 +39,7 @@ from pyovn.diagnostics.model.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.model.network.addresses import is_within, parse_address
 from pyovn.diagnostics.model.network.hosts import all_hosts
 from pyovn.diagnostics.model.network.links import has_gateway
-from pyovn.diagnostics.model.network.words import called, nbctl
+from pyovn.diagnostics.model.network.words import called
 from pyovn.diagnostics.model.outside.routers import external_gateways
 from pyovn.diagnostics.model.outside.segments import physical_ports
 from pyovn.schemas import nb

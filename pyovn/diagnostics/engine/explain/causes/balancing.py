@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 
 from pyovn.catalogue.fault import Fate, Fault, Row
-from pyovn.catalogue.fix import Blank, Fix, Guess
+from pyovn.catalogue.fix import Blank, Fix, Guess, atom, nbctl
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.health_checks import unprobed
 from pyovn.diagnostics.engine.explain.causes.outside import by_nat, without_gateway
@@ -27,7 +27,7 @@ from pyovn.diagnostics.model.network.balancers import balancers_of, vips_of, wit
 from pyovn.diagnostics.model.network.links import distances, tenant_of
 from pyovn.diagnostics.model.network.stages import REFUSING
 from pyovn.diagnostics.model.network.view import MACHINES, PHYSICAL
-from pyovn.diagnostics.model.network.words import atom, called, nbctl, place
+from pyovn.diagnostics.model.network.words import called, place
 from pyovn.logical.actions.balance import CtLb
 from pyovn.logical.templates import template_names
 from pyovn.logical.uses import action_uses

@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.fault import Fault, Row
-from pyovn.catalogue.fix import Blank, Guess, joined
+from pyovn.catalogue.fix import Blank, Guess, atom, joined, nbctl
 from pyovn.diagnostics.engine.explain.causes.router_rows import subnet_of
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.endpoints.lookup import owners
 from pyovn.diagnostics.model.endpoints.translations import is_inside_address
 from pyovn.diagnostics.model.network.addresses import is_within, macs_in, parse_address
-from pyovn.diagnostics.model.network.words import atom, nbctl
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas.vswitch_settings import InterfaceIds

@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import Guess
+from pyovn.catalogue.fix import Guess, atom, nbctl
 from pyovn.diagnostics.engine.explain.causes.new_links import is_meant_as_uplink
 from pyovn.diagnostics.engine.explain.causes.outside import rule_row
 from pyovn.diagnostics.engine.explain.causes.router_rows import covers, has_address, router_of, rules_of
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.model.endpoints.translations import is_inside_address
-from pyovn.diagnostics.model.network.words import atom, nbctl
 from pyovn.schemas import nb
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from pyovn.catalogue.fault import Fault, Row
-from pyovn.catalogue.fix import address_atom
+from pyovn.catalogue.fix import address_atom, nbctl
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.new_links import mac_for
 from pyovn.diagnostics.engine.explain.known import known_fault
@@ -17,7 +17,7 @@ from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.undecided.health_checks import probed_from
 from pyovn.diagnostics.model.network.addresses import macs_in
 from pyovn.diagnostics.model.network.balancers import without_port
-from pyovn.diagnostics.model.network.words import called, nbctl
+from pyovn.diagnostics.model.network.words import called
 from pyovn.logical.uses import match_uses
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from pyovn.catalogue.fault import Fate, Fault, Row, lost_if
-from pyovn.catalogue.fix import Blank, Fix, Guess, command
+from pyovn.catalogue.fix import Blank, Fix, Guess, atom, command, nbctl
 from pyovn.catalogue.hosts import Host, mapping_fix, missing_bridge, unmapped
 from pyovn.catalogue.placement import GATEWAYS, Gateway, half_claimed, is_registered, without_host
 from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
@@ -35,7 +35,7 @@ from pyovn.diagnostics.model.network.liveness import (
     witnesses_of_death,
 )
 from pyovn.diagnostics.model.network.view import ANY_HOST, PHYSICAL, bridge_mappings
-from pyovn.diagnostics.model.network.words import atom, called, nbctl, nearest
+from pyovn.diagnostics.model.network.words import called, nearest
 from pyovn.diagnostics.model.outside.segments import joined, physical_ports
 from pyovn.logical.actions.fields import Load
 from pyovn.logical.actions.reader import subfield_of

@@ -6,7 +6,7 @@ OVN does not balance it again.
 from __future__ import annotations
 
 from pyovn.catalogue.fault import Fault, Row
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.balancing import used_balancer
 from pyovn.diagnostics.engine.explain.causes.owners import balancer_title
@@ -14,7 +14,6 @@ from pyovn.diagnostics.engine.explain.packet_trace import Leg
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.model.clouds.cloud import with_port
 from pyovn.diagnostics.model.network.balancers import balancers_of
-from pyovn.diagnostics.model.network.words import nbctl
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas import nb

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.fault import Fault, Row
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fix import Blank, atom, nbctl
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.outside import (
     GUESSED_SNAT,
@@ -30,7 +30,7 @@ from pyovn.diagnostics.model.network.addresses import (
 )
 from pyovn.diagnostics.model.network.links import has_gateway
 from pyovn.diagnostics.model.network.view import PHYSICAL
-from pyovn.diagnostics.model.network.words import atom, called, nbctl
+from pyovn.diagnostics.model.network.words import called
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 

@@ -7,6 +7,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fate, Fault, Row
+from pyovn.catalogue.fix import command, nbctl
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.engine.explain.question import Question
@@ -18,7 +19,6 @@ from pyovn.diagnostics.model.endpoints.lookup import owners
 from pyovn.diagnostics.model.endpoints.translations import translating
 from pyovn.diagnostics.model.network.addresses import UNKNOWN_MAC, PortAddress, address_of, parse_address
 from pyovn.diagnostics.model.network.links import own_addresses
-from pyovn.diagnostics.model.network.words import command, nbctl
 from pyovn.diagnostics.model.outside.machines import absent_from_segment
 from pyovn.diagnostics.model.outside.routers import stated_routers
 from pyovn.logical.uses import action_uses

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from pyovn.catalogue import links, ports
 from pyovn.catalogue.fault import Fate, Fault, Row, lost_if
-from pyovn.catalogue.fix import Blank, Guess
+from pyovn.catalogue.fix import Blank, Guess, command, nbctl
 from pyovn.catalogue.placement import changed_hostname, is_registered, unclaimed
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.absent_hosts import is_stranded, lagging_hosts, needs_tunnel
@@ -23,7 +23,7 @@ from pyovn.diagnostics.model.endpoints.lookup import ips_of
 from pyovn.diagnostics.model.network.addresses import addresses_in, allowed_by, macs_in
 from pyovn.diagnostics.model.network.hosts import all_hosts, host_at
 from pyovn.diagnostics.model.network.view import PAIRED
-from pyovn.diagnostics.model.network.words import called, command, nbctl, nearest, set_port
+from pyovn.diagnostics.model.network.words import called, nearest, set_port
 from pyovn.packet.address import parse_mac
 from pyovn.packet.address_list import parse_address_lists
 from pyovn.schemas import nb, sb

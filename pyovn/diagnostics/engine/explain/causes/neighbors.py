@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pyovn.catalogue.entries import entries_listing, with_entry
 from pyovn.catalogue.fault import Fate, Fault, Row
-from pyovn.catalogue.fix import Blank, Guess
+from pyovn.catalogue.fix import Blank, Guess, atom, nbctl
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.attachments import (
@@ -24,7 +24,7 @@ from pyovn.diagnostics.model.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.model.endpoints.lookup import ips_of
 from pyovn.diagnostics.model.endpoints.translations import is_inside_address
 from pyovn.diagnostics.model.network.addresses import UNKNOWN_MAC, address_of, is_within, mac_in, parse_address, text_of
-from pyovn.diagnostics.model.network.words import atom, called, nbctl, place
+from pyovn.diagnostics.model.network.words import called, place
 from pyovn.diagnostics.model.outside.facts import lacks_route, missing_guest, missing_place
 from pyovn.diagnostics.model.outside.guests import held_by, may_use
 from pyovn.diagnostics.model.outside.leases import leases, routing_tables

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from ipaddress import IPv4Interface, IPv6Interface
 
 from pyovn.catalogue.fault import Fate, Fault, Row
-from pyovn.catalogue.fix import Blank, Fix, Guess
+from pyovn.catalogue.fix import Blank, Fix, Guess, atom, nbctl
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.new_links import gateway_host
@@ -35,7 +35,7 @@ from pyovn.diagnostics.model.network.addresses import (
 from pyovn.diagnostics.model.network.balancers import vips_of, without_port
 from pyovn.diagnostics.model.network.links import distances, has_gateway
 from pyovn.diagnostics.model.network.view import PHYSICAL, ReadNetwork
-from pyovn.diagnostics.model.network.words import atom, called, nbctl
+from pyovn.diagnostics.model.network.words import called
 from pyovn.diagnostics.model.outside.facts import missing_place, missing_routes
 from pyovn.diagnostics.model.outside.machines import stated_ports
 from pyovn.diagnostics.model.outside.places import behind_vms, may_be_behind

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from operator import attrgetter
 
 from pyovn.catalogue.fault import Fate, Fault, Row
-from pyovn.catalogue.fix import Fix
+from pyovn.catalogue.fix import Fix, nbctl
 from pyovn.catalogue.neutron import forbidden_fixed_ip
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.engine.explain.causes.machines import disabled
@@ -29,7 +29,7 @@ from pyovn.diagnostics.model.endpoints.lookup import INTERNET, ips_of
 from pyovn.diagnostics.model.network.addresses import allowed_by, parse_address, text_of
 from pyovn.diagnostics.model.network.stages import ACL_EVAL, REFUSING
 from pyovn.diagnostics.model.network.view import ANY_HOST, MACHINES
-from pyovn.diagnostics.model.network.words import CIDR, called, nbctl, nbctl_rule, place
+from pyovn.diagnostics.model.network.words import CIDR, called, nbctl_rule, place
 from pyovn.diagnostics.model.outside.machines import is_on_internet
 from pyovn.logical.lexer import quote
 from pyovn.logical.uses import match_uses

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.fault import Fate, Fault, Row
-from pyovn.catalogue.fix import Blank, Fix
+from pyovn.catalogue.fix import Blank, Fix, atom, nbctl
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.router_ports import missing_router
@@ -20,7 +20,7 @@ from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.network.addresses import address_of, is_private, text_of
 from pyovn.diagnostics.model.network.stages import ROUTING
-from pyovn.diagnostics.model.network.words import atom, called, nbctl
+from pyovn.diagnostics.model.network.words import called
 from pyovn.diagnostics.model.outside.facts import missing_place
 from pyovn.diagnostics.model.outside.routers import (
     best_routes,

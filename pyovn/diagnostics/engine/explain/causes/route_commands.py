@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.fix import Blank, Fix, Guess
+from pyovn.catalogue.fix import Blank, Fix, Guess, nbctl
 from pyovn.catalogue.links import route_options
 from pyovn.diagnostics.engine.explain.causes.permissions import HIGHEST, make_room, match_for
 from pyovn.diagnostics.engine.explain.causes.router_rows import covers
@@ -18,7 +18,7 @@ from pyovn.diagnostics.model.endpoints.lookup import INTERNET, ips_of
 from pyovn.diagnostics.model.network.addresses import PortAddress, addresses_in, is_within, text_of
 from pyovn.diagnostics.model.network.links import distances, tenant_of
 from pyovn.diagnostics.model.network.view import OUTWARD, PAIRED
-from pyovn.diagnostics.model.network.words import called, nbctl, nbctl_rule
+from pyovn.diagnostics.model.network.words import called, nbctl_rule
 from pyovn.diagnostics.model.outside.routers import physical_routers, stated_gateways
 from pyovn.diagnostics.model.outside.segments import physical_ports
 from pyovn.logical.lexer import quote

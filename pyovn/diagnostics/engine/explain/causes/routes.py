@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.entries import entries_listing
 from pyovn.catalogue.fault import Fate, Fault, Row, lost_if
-from pyovn.catalogue.fix import Blank, Guess
+from pyovn.catalogue.fix import Blank, Guess, atom, nbctl
 from pyovn.catalogue.links import route_options
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
@@ -34,7 +34,7 @@ from pyovn.diagnostics.model.endpoints.lookup import guest_addresses, ips_of, ow
 from pyovn.diagnostics.model.network.addresses import address_of, addresses_in, is_private, is_within, text_of
 from pyovn.diagnostics.model.network.stages import ROUTING
 from pyovn.diagnostics.model.network.view import PHYSICAL
-from pyovn.diagnostics.model.network.words import atom, called, nbctl, place
+from pyovn.diagnostics.model.network.words import called, place
 from pyovn.diagnostics.model.outside.facts import lacks_route, missing_guest, missing_routes
 from pyovn.diagnostics.model.outside.guests import may_use
 from pyovn.diagnostics.model.outside.routers import external_gateways, stated_routers

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.entries import with_further_ip
 from pyovn.catalogue.fault import Fate, Fault, Row
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.attachments import behind_disabled_router, unannounced_router
@@ -38,7 +38,6 @@ from pyovn.diagnostics.model.endpoints.translations import is_inside_address
 from pyovn.diagnostics.model.network.addresses import macs_in
 from pyovn.diagnostics.model.network.liveness import doubtful_hosts
 from pyovn.diagnostics.model.network.view import PHYSICAL
-from pyovn.diagnostics.model.network.words import nbctl
 from pyovn.diagnostics.model.outside.segments import physical_ports
 from pyovn.northd.pipeline import Stage
 from pyovn.packet.address import format_mac

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.fault import Fault, Row
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fix import Blank, atom, nbctl
 from pyovn.catalogue.links import foreign_output_port
 from pyovn.catalogue.uplinks import bfd_without_host
 from pyovn.core.value import replace
@@ -25,7 +25,7 @@ from pyovn.diagnostics.model.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.model.endpoints.lookup import ips_of
 from pyovn.diagnostics.model.network.addresses import addresses_in, is_within, parse_address
 from pyovn.diagnostics.model.network.links import has_gateway, own_addresses
-from pyovn.diagnostics.model.network.words import atom, called, nbctl
+from pyovn.diagnostics.model.network.words import called
 from pyovn.diagnostics.model.outside.routers import external_gateways
 from pyovn.schemas import nb
 
