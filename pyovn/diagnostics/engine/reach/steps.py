@@ -27,7 +27,7 @@ def is_gateway_port(port: LogicalPort) -> bool:
 
 
 def marked_ports(
-    network: ReadNetwork, journey: Journey, mark: Callable[[ReadNetwork, LogicalPort], str]
+    network: ReadNetwork, journey: Journey, mark: Callable[[ReadNetwork, LogicalPort], str | None]
 ) -> Iterator[tuple[LogicalPort, str, list[Box]]]:
     """The ports on a journey for which `mark` returns a text, each with that text and with the packets that pass the
     port.
@@ -40,7 +40,7 @@ def marked_ports(
 
 @remembered
 def _marked(
-    network: ReadNetwork, datapath: str, number: int | None, mark: Callable[[ReadNetwork, LogicalPort], str]
+    network: ReadNetwork, datapath: str, number: int | None, mark: Callable[[ReadNetwork, LogicalPort], str | None]
 ) -> list[tuple[LogicalPort, str]]:
     ports = network.ports(datapath) if number is None else present(network.port_at(number))
     return [(port, text) for port in ports if (text := mark(network, port))]

@@ -322,8 +322,11 @@ def _logs_refusal(node: Node, client: str) -> bool:
 def _has_role(node: Node, remotes: str) -> bool:
     """Whether the southbound server has a listener with an RBAC role on the port of one of the `remotes`."""
     ports = {remote.strip().rpartition(":")[2] for remote in remotes.split(",")}
-    targets = (row.target.split(":") for row in node.rows(sb.Connection, "target role") if row.role)
-    return any(method == "pssl" and not ports.isdisjoint(rest[:1]) for method, *rest in targets)
+    for row in node.rows(sb.Connection, "target role"):
+        match row.target.split(":"):
+            case ["pssl", port, *_] if row.role and port in ports:
+                return True
+    return False
 
 
 def _is_stuck(node: Node) -> bool:
@@ -472,7 +475,8 @@ def _pause(node: Node, status: str) -> Fault:
 
 def free_bytes(node: Node, file: str) -> int:
     """The space that is left on a file's file system, without the reserve for root."""
-    return math.prod(map(int, node.system.run("stat", "-f", "-c", "%a %S", file).split()))
+    blocks_and_their_size = node.system.run("stat", "-f", "-c", "%a %S", file).split()
+    return math.prod(map(int, blocks_and_their_size))
 
 
 def disk_space(node: Node) -> Iterator[Fault]:

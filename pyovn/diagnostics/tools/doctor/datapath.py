@@ -125,9 +125,13 @@ def slow_path(node: Node) -> Iterator[Fault]:
         )
 
     def lost() -> int:
-        datapaths = re.split(r"^(?=\w+@)", node.system.ask("ovs-vswitchd", "dpctl/show"), flags=re.MULTILINE)
-        counted = (text for text in datapaths if not (is_upstream and text.startswith("netdev@")))
-        return sum(int(count) for text in counted for count in re.findall(r"\blost:(\d+)", text))
+        output = node.system.ask("ovs-vswitchd", "dpctl/show")
+        total = 0
+        # Each datapath's section begins with a line such as `system@ovs-system:`.
+        for section in re.split(r"^(?=\w+@)", output, flags=re.MULTILINE):
+            if not (is_upstream and section.startswith("netdev@")):
+                total += sum(map(int, re.findall(r"\blost:(\d+)", section)))
+        return total
 
     before = lost()
     if before:

@@ -1,5 +1,10 @@
 """Finds the nftables or iptables chain that drops a packet on this host.
 
+With these rules, a datagram to UDP port 6081 matches no rule and meets the policy, so the result is the chain INPUT:
+
+    :INPUT DROP [0:0]
+    -A INPUT -p tcp --dport 22 -j ACCEPT
+
 A rule that cannot be evaluated ends the search in its chain, so a chain is named only if it certainly drops the
 packets.
 """
@@ -83,6 +88,22 @@ class Block(NamedTuple):
     fix: Fix
 
 
+class _NeededRule(NamedTuple):
+    """The matches of a rule that accepts a datagram. None matches everything."""
+
+    source: str | None = None
+    destination: str | None = None
+    source_port: int | None = None
+    destination_port: int | None = None
+
+
+class _IptablesOption(NamedTuple):
+    name: str
+    value: str
+    """The word after the name."""
+    is_negated: bool
+
+
 class Unreadable(Exception):
     """A rule has a match or an action that is not understood."""
 
@@ -105,9 +126,8 @@ def in_nftables(ruleset: Sequence[Mapping[str, Any]], datagram: Datagram) -> Blo
     """Examine the objects of `nft -j list ruleset`."""
     chains = [each["chain"] for each in ruleset if "chain" in each]
     for hook in _HOOKS[datagram.chain]:
-        for chain in sorted(
-            (each for each in chains if each.get("hook") == hook), key=lambda each: each.get("prio", 0)
-        ):
+        on_hook = [chain for chain in chains if chain.get("hook") == hook]
+        for chain in sorted(on_hook, key=lambda chain: chain.get("prio", 0)):
             if not _sees(chain, datagram):
                 continue
             verdict = NftTable(ruleset, chain["family"], chain["table"], datagram).verdict(chain["name"])
@@ -136,41 +156,49 @@ def _nft_block(chain: Mapping[str, Any], datagram: Datagram) -> Block:
     if family != "inet" and table in _IPTABLES_TABLES and name.isupper():
         return _iptables_block("ip6tables" if family == "ip6" else "iptables", table, name, datagram)
     fixes = []
-    for source, destination, port in _accepted(datagram):
+    for needed in _needed_rules(datagram):
         rule: list[object] = []
-        if source:
-            rule += datagram.family, "saddr", source
-        if destination:
-            rule += datagram.family, "daddr", destination
-        rule += (datagram.protocol, *port) if port else ("meta", "l4proto", datagram.protocol)
+        if needed.source:
+            rule += datagram.family, "saddr", needed.source
+        if needed.destination:
+            rule += datagram.family, "daddr", needed.destination
+        if needed.destination_port:
+            rule += datagram.protocol, "dport", needed.destination_port
+        elif needed.source_port:
+            rule += datagram.protocol, "sport", needed.source_port
+        else:
+            rule += "meta", "l4proto", datagram.protocol
         fixes.append(command("nft", "insert", "rule", family, table, name, *rule, "accept"))
     return Block(title, chained(*fixes, advice=f"{_OTHERS}, and in the file from which the table is loaded"))
 
 
-def _accepted(datagram: Datagram) -> Iterator[tuple[str, str, tuple[str, int] | None]]:
-    """The source, the destination and the port of each rule that a datagram needs. This host's own address is left
-    out.
-    """
-    has_service = datagram.port and not datagram.is_reply
-    port = ("dport", datagram.port) if has_service else None
+def _needed_rules(datagram: Datagram) -> Iterator[_NeededRule]:
+    """The rules that let a datagram pass, and also its reply if it is forwarded. They omit this host's own address."""
+    port = None if datagram.is_reply else datagram.port
     if datagram.forwarded_to:
-        yield datagram.source, datagram.destination, port
-        yield datagram.destination, datagram.source, ("sport", datagram.port) if has_service else None
+        yield _NeededRule(datagram.source, datagram.destination, destination_port=port)
+        yield _NeededRule(datagram.destination, datagram.source, source_port=port)
     elif datagram.is_outgoing:
-        yield "", datagram.destination, port
+        yield _NeededRule(destination=datagram.destination, destination_port=port)
     else:
-        yield datagram.source, "", port
+        yield _NeededRule(source=datagram.source, destination_port=port)
 
 
 class NftTable:
     """Follows a datagram through the chains of one table."""
 
     def __init__(self, ruleset: Sequence[Mapping[str, Any]], family: str, table: str, datagram: Datagram) -> None:
-        objects = [(kind, body) for each in ruleset for kind, body in each.items()]
-        own = [(kind, body) for kind, body in objects if (body.get("family"), body.get("table")) == (family, table)]
-        self._rules = [body for kind, body in own if kind == "rule"]
-        self._sets = {f"@{body['name']}": body.get("elem", []) for kind, body in own if kind in ("set", "map")}
         self._datagram = datagram
+        self._rules: list[Mapping[str, Any]] = []
+        self._sets: dict[str, Sequence[Any]] = {}
+        for entry in ruleset:
+            for kind, body in entry.items():
+                if body.get("family") != family or body.get("table") != table:
+                    continue
+                if kind == "rule":
+                    self._rules.append(body)
+                elif kind in ("set", "map"):
+                    self._sets[f"@{body['name']}"] = body.get("elem", [])
 
     def verdict(self, chain: str, depth: int = 0) -> str:
         if depth > MAX_DEPTH:
@@ -219,9 +247,11 @@ class NftTable:
         value = self._value(verdict_map["key"])
         if value is None:
             return None
-        return next(
-            (verdict for key, verdict in self._elements(verdict_map["data"]) if self._contains(key, value)), None
-        )
+        entries: Sequence[tuple[Any, Mapping[str, Any]]] = self._elements(verdict_map["data"])
+        for key, verdict in entries:
+            if self._contains(key, value):
+                return verdict
+        return None
 
     def _elements(self, collection: Any) -> Sequence[Any]:
         elements: Sequence[Any] = self._sets[collection] if isinstance(collection, str) else collection["set"]
@@ -315,15 +345,17 @@ def in_iptables(saved: str, program: str, datagram: Datagram) -> Block | None:
 
 def _iptables_block(program: str, table: str, chain: str, datagram: Datagram) -> Block:
     fixes = []
-    for source, destination, port in _accepted(datagram):
+    for needed in _needed_rules(datagram):
         rule: list[object] = []
-        if source:
-            rule += "-s", source
-        if destination:
-            rule += "-d", destination
+        if needed.source:
+            rule += "-s", needed.source
+        if needed.destination:
+            rule += "-d", needed.destination
         rule += "-p", datagram.protocol
-        if port:
-            rule += f"--{port[0]}", port[1]
+        if needed.source_port:
+            rule += "--sport", needed.source_port
+        if needed.destination_port:
+            rule += "--dport", needed.destination_port
         fixes.append(command(program, "-t", table, "-I", chain, *rule, "-j", "ACCEPT"))
     fix = chained(*fixes, advice=f"{_OTHERS}, and in the saved rules")
     return Block(f"the chain {chain} of the {program} table {table}", fix)
@@ -336,15 +368,14 @@ def _iptables_verdict(lines: Sequence[Sequence[str]], chain: str, datagram: Data
         if words[:2] != ["-A", chain]:
             continue
         options = list(_iptables_options(words[2:]))
-        target = next((value for name, value, _ in options if name in ("-j", "-g")), "")
-        results = [_iptables_match(name, value, datagram) for name, value, _ in options]
-        if target in ("", "LOG", "NFLOG") or any(
-            result == is_negated for result, (_, _, is_negated) in zip(results, options)
-        ):
+        target = next((option.value for option in options if option.name in ("-j", "-g")), "")
+        results = [_meets_option(option, datagram) for option in options]
+        if target in ("", "LOG", "NFLOG") or False in results:
             continue
         if None in results:
             return UNKNOWN
-        if not any(each[0] == f":{target}" for each in lines):
+        is_chain = any(line[0] == f":{target}" for line in lines)
+        if not is_chain:
             return {"ACCEPT": ACCEPT, "DROP": DROP, "REJECT": DROP, "RETURN": RETURN}.get(target, UNKNOWN)
         verdict = _iptables_verdict(lines, target, datagram, depth + 1)
         if verdict != RETURN or "-g" in words:
@@ -352,15 +383,22 @@ def _iptables_verdict(lines: Sequence[Sequence[str]], chain: str, datagram: Data
     return RETURN
 
 
-def _iptables_options(words: Sequence[str]) -> Iterator[tuple[str, str, bool]]:
-    """Each option of a rule, with its first value and whether it is negated."""
+def _iptables_options(words: Sequence[str]) -> Iterator[_IptablesOption]:
     for before, word, after in zip(["", *words], words, [*words[1:], ""]):
         if word.startswith("-") and before != "--comment":
-            yield word, after, before == "!"
+            yield _IptablesOption(word, after, is_negated=before == "!")
+
+
+def _meets_option(option: _IptablesOption, datagram: Datagram) -> bool | None:
+    """Whether a datagram meets an option; None if that is not known."""
+    matches = _iptables_match(option.name, option.value, datagram)
+    if matches is None:
+        return None
+    return not matches if option.is_negated else matches
 
 
 def _iptables_match(name: str, value: str, datagram: Datagram) -> bool | None:
-    """Whether a datagram meets an option; None if that is not known."""
+    """Like `_meets_option`, without the negation."""
     if name in ("-j", "-g", "-m", "--comment", "--reject-with"):
         return True
     if name == "-p":
@@ -368,7 +406,8 @@ def _iptables_match(name: str, value: str, datagram: Datagram) -> bool | None:
     if name in ("-s", "-d"):
         return ip_address(datagram.source if name == "-s" else datagram.destination) in ip_network(value, strict=False)
     if name in ("-i", "-o"):
-        device = datagram.devices[name == "-o"]
+        arrival, departure = datagram.devices
+        device = arrival if name == "-i" else departure
         return device.startswith(value[:-1]) if value.endswith("+") else device == value
     if name in ("--dport", "--dports"):
         ranges = (each.split(":") for each in value.split(","))

@@ -1,4 +1,8 @@
-"""Finds the size of the largest packets that a host's VMs send, and which VMs send them through tunnels."""
+"""Finds the size of the largest packets that a host's VMs send, and which VMs send them through tunnels.
+
+A VM whose tap device has the MTU 1500, and to which DHCP offers 1442, is taken to send 1442 bytes. A container's own
+MTU can be read at the other end of its veth pair, so DHCP does not count there.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +11,7 @@ from typing import NamedTuple, TypeAlias
 
 from pyovn.diagnostics.model.network.addresses import addresses_in
 from pyovn.diagnostics.tools.doctor.node import Node
-from pyovn.diagnostics.tools.doctor.routing import Link, have_ipv6, redirected_vms
+from pyovn.diagnostics.tools.doctor.routing import RedirectedVm, have_ipv6, redirected_vms
 from pyovn.diagnostics.tools.doctor.system import Device
 from pyovn.logical.actions.checks import CheckPktLarger
 from pyovn.logical.actions.dhcp import PutDhcpOptions, Setting
@@ -38,6 +42,8 @@ class Guest(NamedTuple):
     """When packets above `sure_mtu` take the path."""
     router_port: str = ""
     """The port whose `gateway_mtu` would limit its packets on the path."""
+    is_own_setting: bool = False
+    """Whether `mtu` has been read in the guest itself, as in a container's network namespace."""
 
 
 def offered_routers(node: Node, ports: Sequence[sb.PortBinding]) -> dict[str, set[str]]:
@@ -50,28 +56,40 @@ def guests(node: Node, ports: Sequence[sb.PortBinding], above: int) -> list[Gues
 
     A guest is taken to follow DHCP, unless its own setting can be read.
     """
-    plugged = (row for row in ports if row.logical_port in node.plugged)
-    large = [
-        (row, guest, is_own)
-        for row in plugged
-        for guest, is_own in [_by_device(node, row.logical_port)]
-        if guest.mtu > above
-    ]
-    asking = [row for row, _, is_own in large if not is_own]
-    offered = {port: mtu.value for port, offer in _offers(node, asking).items() for mtu in offer.get("mtu", ())}
-    mtus = ((guest, offered.get(guest.port, guest.mtu)) for _, guest, _ in large)
-    return [guest._replace(mtu=mtu, sure_mtu=mtu) for guest, mtu in mtus if mtu > above]
+    with_large_device = []
+    following_dhcp = []
+    for row in ports:
+        if row.logical_port not in node.plugged:
+            continue
+        guest = _with_mtu_of_device(node, row.logical_port)
+        if guest.mtu > above:
+            with_large_device.append(guest)
+            if not guest.is_own_setting:
+                following_dhcp.append(row)
+
+    offered_mtus = {}
+    for port, offer in _offers(node, following_dhcp).items():
+        for constant in offer.get("mtu", ()):
+            offered_mtus[port] = constant.value
+
+    found = []
+    for guest in with_large_device:
+        mtu = offered_mtus.get(guest.port, guest.mtu)
+        if mtu > above:
+            found.append(guest._replace(mtu=mtu, sure_mtu=mtu))
+    return found
 
 
-def _by_device(node: Node, port: str) -> tuple[Guest, bool]:
-    """A VM with the MTU of its device (0 if unknown), and whether that is the guest's own setting, as in a container's
-    network namespace. A veth pair carries only the packets that fit both of its ends.
-    """
+def _with_mtu_of_device(node: Node, port: str) -> Guest:
+    """A VM with the MTU of its device, or 0 if that is unknown."""
     device = node.plugged[port].name
     mtu = node.plugged[port].mtu or 0
-    if isinstance(end := node.other_end(device), Device):
-        return Guest(port, min(mtu, end.mtu), 0), "link_netnsid" in node.devices[device]
-    return Guest(port, mtu, 0, doubt=str(end or "")), False
+    other_end = node.other_end(device)
+    if not isinstance(other_end, Device):
+        return Guest(port, mtu, sure_mtu=0, doubt=str(other_end or ""))
+    # A veth pair carries only the packets that fit both of its ends.
+    is_in_other_namespace = "link_netnsid" in node.devices[device]
+    return Guest(port, min(mtu, other_end.mtu), sure_mtu=0, is_own_setting=is_in_other_namespace)
 
 
 def _offers(node: Node, ports: Sequence[sb.PortBinding]) -> dict[str, Offer]:
@@ -97,22 +115,27 @@ def tunneled_guests(node: Node, above: int) -> list[Guest]:
     """
     bridged = {row.logical_port for row in node.bound_ports if row.datapath in node.localnets}
     if bridged and node.always_tunnels:
-        reason = "NB_Global has options:always_tunnel"
-        return [each._replace(reason=reason * (each.port in bridged)) for each in guests(node, node.bound_ports, above)]
+        found = []
+        for guest in guests(node, node.bound_ports, above):
+            reason = "NB_Global has options:always_tunnel" if guest.port in bridged else ""
+            found.append(guest._replace(reason=reason))
+        return found
+
     switches = {row.datapath for row in node.bound_ports} & node.localnets.keys()
-    routes = [route for route in redirected_vms(node, switches, bridged=False) if route[0].datapath in switches]
-    ports = [*(row for row in node.bound_ports if row.logical_port not in bridged), *(vm for vm, _, _ in routes)]
-    found = {guest.port: guest for guest in guests(node, ports, above)}
-    routes = [route for route in routes if route[0].logical_port in found]
-    return [*(guest for port, guest in found.items() if port not in bridged), *_redirected(node, routes, found)]
+    routes = [route for route in redirected_vms(node, switches, bridged=False) if route.vm.datapath in switches]
+    ports = [row for row in node.bound_ports if row.logical_port not in bridged]
+    ports += [route.vm for route in routes]
+    large = {guest.port: guest for guest in guests(node, ports, above)}
+
+    on_overlay = [guest for guest in large.values() if guest.port not in bridged]
+    large_routes = [route for route in routes if route.vm.logical_port in large]
+    return [*on_overlay, *_guests_tunneled_to_gateways(node, large_routes, large)]
 
 
-def _redirected(
-    node: Node, routes: list[tuple[sb.PortBinding, Link, Link]], found: dict[str, Guest]
-) -> Iterator[Guest]:
-    """The guests on `routes` to gateways, except those that DHCP sends to other routers."""
-    offers = _offers(node, [vm for vm, _, _ in routes])
-    limits = _gateway_mtus(node, {entry.port.datapath for _, entry, _ in routes})
+def _guests_tunneled_to_gateways(node: Node, routes: list[RedirectedVm], by_port: dict[str, Guest]) -> Iterator[Guest]:
+    """The guests of `routes`, except those that DHCP sends to other routers."""
+    offers = _offers(node, [route.vm for route in routes])
+    limits = _gateway_mtus(node, {route.entry.router for route in routes})
     for vm, entry, gateway in routes:
         inside = entry.port.logical_port
         outside = gateway.port.logical_port
@@ -120,14 +143,16 @@ def _redirected(
             f"{inside} sends its packets through a tunnel to the gateway of {outside}, which lacks "
             "redirect-type=bridged"
         )
-        guest = found[vm.logical_port]._replace(reason=reason, router_port=inside)
+        guest = by_port[vm.logical_port]._replace(reason=reason, router_port=inside)
         hops = _next_hops(offers.get(guest.port, {}))
-        own = set(map(str, addresses_in(entry.port.mac)))
-        if hops.get(_EVERYWHERE) in own:
+        router_addresses = set(map(str, addresses_in(entry.port.mac)))
+        is_default_router = hops.get(_EVERYWHERE) in router_addresses
+        has_some_route = not router_addresses.isdisjoint(hops.values())
+        if is_default_router:
             limit, port = min((limits.get(name, guest.mtu), name) for name in (inside, outside))
             condition = f"path MTU discovery fails, because {port} has a gateway_mtu" if limit < guest.mtu else ""
             yield guest._replace(sure_mtu=min(limit, guest.mtu), condition=condition)
-        elif _EVERYWHERE not in hops or not own.isdisjoint(hops.values()) or have_ipv6(vm, gateway.port):
+        elif _EVERYWHERE not in hops or has_some_route or have_ipv6(vm, gateway.port):
             yield guest._replace(sure_mtu=0, condition=f"{guest.port} reaches the outside through {inside}")
 
 
@@ -136,6 +161,7 @@ def _next_hops(offer: Offer) -> dict[str, str]:
     routers = offer.get("router")
     hops = {_EVERYWHERE: format_constant(routers[0])} if routers else {}
     words = [format_constant(each) for each in offer.get("classless_static_route", ())]
+    # That option is a flat list: prefix, next hop, prefix, next hop.
     return hops | dict(zip(words[::2], words[1::2]))
 
 

@@ -39,19 +39,15 @@ def southbound_listeners(node: Node) -> Iterator[Fault]:
         raise CannotCheck("hosts must not connect to this server while it forms a second cluster")
     listeners = listeners_of(node, SERVERS[SOUTHBOUND])
     local = _local_names(node)
-    others = sorted(
-        row.name for row in node.all_chassis if row.name not in local and "is-remote" not in row.other_config
-    )
+    in_this_zone = [row.name for row in node.all_chassis if "is-remote" not in row.other_config]
+    others = sorted(name for name in in_this_zone if name not in local)
     closed = [each for each in listeners if each.failure]
-    # Only one member of a cluster can have an address that they share.
-    targets = [each.target for each in listeners if not each.failure or (status and is_foreign(node, each.address))]
-    with suppress(CannotCheck):
-        if node.has_relay:
-            targets += [each.target for each in listeners_of(node, RELAY) if not each.failure]
+    targets = _usable_targets(node, listeners, is_clustered=bool(status))
+
     if others and (targets or _is_behind_proxy(node, others)):
         # A closed listener may be meant for another server, so it counts only if the hosts seem to need it.
         if closed and are_all_behind(node, others):
-            yield from _closed("southbound database", closed)
+            yield from _closed_listeners("southbound database", closed)
         return
     evidence = f"other hosts are registered: {some_of(others)}" if others else _evidence_of_hosts(node, local)
     if not evidence and not local and node.bindings("type", [""]):
@@ -64,14 +60,27 @@ def southbound_listeners(node: Node) -> Iterator[Fault]:
             command("pyovn", "doctor", host="one of those hosts"),
         )
     elif evidence and closed:
-        yield from _closed("southbound database", closed)
+        yield from _closed_listeners("southbound database", closed)
     elif evidence:
         evidence += "; this machine has only IPv6 addresses" if ip_versions(node) == {6} else ""
         yield host_fault(
             "the southbound database does not listen on the network, so other hosts cannot connect",
             evidence,
-            _fix(node),
+            _listening_fix(node),
         )
+
+
+def _usable_targets(node: Node, listeners: list[Listener], *, is_clustered: bool) -> list[str]:
+    """The targets at which hosts can connect: to this server, to another member of its cluster, or to a local relay."""
+    targets = []
+    for listener in listeners:
+        # Only one member of a cluster can have an address that they share.
+        if not listener.failure or (is_clustered and is_foreign(node, listener.address)):
+            targets.append(listener.target)
+    with suppress(CannotCheck):
+        if node.has_relay:
+            targets += [each.target for each in listeners_of(node, RELAY) if not each.failure]
+    return targets
 
 
 def _is_behind_proxy(node: Node, others: list[str]) -> bool:
@@ -79,7 +88,8 @@ def _is_behind_proxy(node: Node, others: list[str]) -> bool:
     this host.
     """
     is_client = node.is_host and any(map(_is_on_loopback, HostIds.ovn_remote(node.settings).split(",")))
-    return loopback_sessions(node) > is_client and not are_all_behind(node, others)
+    own_sessions = 1 if is_client else 0
+    return loopback_sessions(node) > own_sessions and not are_all_behind(node, others)
 
 
 def _is_on_loopback(remote: str) -> bool:
@@ -99,12 +109,13 @@ def relay_listeners(node: Node) -> Iterator[Fault]:
     closed = [each for each in listeners if each.failure]
     if len(closed) < len(listeners) or serves_local_host:
         closed = [each for each in closed if not each.row]
-    yield from _closed("relay", closed)
+    yield from _closed_listeners("relay", closed)
 
 
-def _closed(server: str, listeners: list[Listener]) -> Iterator[Fault]:
+def _closed_listeners(server: str, listeners: list[Listener]) -> Iterator[Fault]:
     """One finding for each port, because the fixes for several listeners on a port would conflict."""
-    for each in {listener.port: listener for listener in reversed(listeners)}.values():
+    first_of_port = {listener.port: listener for listener in reversed(listeners)}
+    for each in first_of_port.values():
         assert each.fix is not None
         yield host_fault(
             f"the {server} does not listen at {each.target}, so hosts cannot connect there", each.failure, each.fix
@@ -157,32 +168,21 @@ def _certified_names(node: Node) -> set[str]:
     return names
 
 
-def _fix(node: Node) -> Fix:
+def _listening_fix(node: Node) -> Fix:
     files = [f"{node.ovn_directory}/{name}.pem" for name in ("central-privkey", "central-cert", "pki/switchca/cacert")]
     end = Blank("PORT") + (":[::]" if 6 in ip_versions(node) else "")
     has_tls = all(map(node.system.exists, files))
     if node.rows(sb.Connection, "target"):
         # `set-connection` would remove the listeners that local clients use.
-        columns = (
-            ("target=" + address_atom("pssl:" + end), "role=ovn-controller")
-            if has_tls
-            else ("target=" + address_atom("ptcp:" + end),)
-        )
-        tls = ("set-ssl", *files) if has_tls else ()
-        words = (
-            "--",
-            "--id=@new",
-            "create",
-            "Connection",
-            *columns,
-            "--",
-            "add",
-            "SB_Global",
-            ".",
-            "connections",
-            "@new",
-        )
-        return command("ovn-sbctl", *tls, *words, advice=_PORT_NOTE)
+        if has_tls:
+            tls = ["set-ssl", *files]
+            columns = ["target=" + address_atom("pssl:" + end), "role=ovn-controller"]
+        else:
+            tls = []
+            columns = ["target=" + address_atom("ptcp:" + end)]
+        create = ["--", "--id=@new", "create", "Connection", *columns]
+        attach = ["--", "add", "SB_Global", ".", "connections", "@new"]
+        return command("ovn-sbctl", *tls, *create, *attach, advice=_PORT_NOTE)
     if not has_tls:
         return command(
             "ovn-sbctl", "set-connection", "ptcp:" + end, advice=f"{_PORT_NOTE}; for TLS, use set-ssl and pssl:{end}"

@@ -40,7 +40,11 @@ def other_hosts(node: Node) -> Iterator[Fault]:
     """Check that the other hosts are alive and up to date."""
     own = HostIds.system_id(node.settings) if node.is_host else ""
     others = [host for host in node.all_chassis if host.name != own and runs_controller(host)]
-    network = node.settled(lambda: _read(node), lambda each: not silent(each) - {own}, RECONNECTION_S)
+
+    def are_others_connected(network: ReadNetwork) -> bool:
+        return silent(network) <= {own}
+
+    network = node.settled(lambda: _with_present_sessions(node), are_others_connected, RECONNECTION_S)
     reasons = {host.name: doubtful_hosts(network).get(network.host_number(host.uuid)) for host in others}
     for reason, (problem, evidence) in _FINDINGS.items():
         if names := sorted(name for name in reasons if reasons[name] == reason):
@@ -57,6 +61,8 @@ def other_hosts(node: Node) -> Iterator[Fault]:
     yield from all_controllers(node)
 
 
-def _read(node: Node) -> ReadNetwork:
+def _with_present_sessions(node: Node) -> ReadNetwork:
+    """The southbound rows, with the hosts' sessions as the server has them now."""
     server = next(iter(node.current_rows(Sessions, "hosts is_complete")), Sessions())
-    return ReadNetwork(node.fetch, with_sessions(node.fetch, replace(server, time_ms=int(node.system.now() * 1000))))
+    sessions = replace(server, time_ms=int(node.system.now() * 1000))
+    return ReadNetwork(node.fetch, with_sessions(node.fetch, sessions))

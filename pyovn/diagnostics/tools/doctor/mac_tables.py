@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import command
@@ -18,6 +19,19 @@ from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
 
 
+class _Entry(NamedTuple):
+    """An entry of a bridge's MAC table."""
+
+    vlan: int
+    mac: int
+
+
+class _LocalPort(NamedTuple):
+    binding: sb.PortBinding
+    localnets: list[sb.PortBinding]
+    """The localnet ports of its switch."""
+
+
 def mac_tables(node: Node) -> Iterator[Fault]:
     """Check that no provider bridge has learned on its uplink the MAC address of a VM or gateway of this host.
 
@@ -25,46 +39,53 @@ def mac_tables(node: Node) -> Iterator[Fault]:
     entry lasts until the port sends a frame.
     """
     for network, bridge in mapped_bridges(node).items():
-        learned = _learned_on_uplinks(node, bridge) if bridge in node.bridges else {}
+        if bridge not in node.bridges:
+            continue
+        learned = _learned_on_uplinks(node, bridge)
         if not learned:
             continue
-        for port, localnets in _own_ports(node):
+        for port, localnets in _local_ports_on_physical_networks(node):
             vlans = {bridge_vlan(node, bridge, row) for row in localnets if network_of(row) == network}
-            for (vlan, mac), device in learned.items():
-                if vlan in vlans and mac in macs_in(port.mac) and (port.chassis or is_received_here(node, port)):
-                    problem = (
-                        f"the bridge {bridge} sends the frames for {port.logical_port} to its uplink, although "
-                        "that port is here"
-                    )
-                    evidence = (
-                        f"it has learned {format_mac(mac)} on {device}; "
-                        "the port has moved, or another host sends from its address"
-                    )
-                    yield host_note(problem, evidence, command("ovs-appctl", "fdb/flush", bridge), port.logical_port)
+            for entry, device in learned.items():
+                if entry.vlan not in vlans or entry.mac not in macs_in(port.mac):
+                    continue
+                if not port.chassis and not is_received_here(node, port):
+                    continue
+                name = port.logical_port
+                problem = f"the bridge {bridge} sends the frames for {name} to its uplink, although that port is here"
+                evidence = (
+                    f"it has learned {format_mac(entry.mac)} on {device}; "
+                    "the port has moved, or another host sends from its address"
+                )
+                yield host_note(problem, evidence, command("ovs-appctl", "fdb/flush", bridge), name)
 
 
-def _learned_on_uplinks(node: Node, bridge: str) -> dict[tuple[int, int], str]:
-    """The uplink of each VLAN and MAC address."""
+def _learned_on_uplinks(node: Node, bridge: str) -> dict[_Entry, str]:
+    """The entries that lead to an uplink, each with the name of that device."""
     devices = {str(row.ofport): row.name for row in uplinks_of(node, bridge)}
     learned = {}
     for line in node.system.ask("ovs-vswitchd", "fdb/show", bridge).splitlines():
         match line.split():
             case [number, vlan, mac, age] if number in devices and vlan.isdecimal() and age != "static":
-                learned[int(vlan), parse_mac(mac) or 0] = devices[number]
+                learned[_Entry(int(vlan), parse_mac(mac) or 0)] = devices[number]
     return learned
 
 
-def _own_ports(node: Node) -> list[tuple[sb.PortBinding, list[sb.PortBinding]]]:
-    """The VMs of this host, and all ports of the routers that have a gateway here, each with the localnet ports of its
-    switch.
-    """
-    vms = [row for row in node.bound_ports if not row.type and not row.additional_chassis]
+def _local_ports_on_physical_networks(node: Node) -> list[_LocalPort]:
+    """The VMs of this host, and all ports of the routers that have a gateway here."""
+    found = []
+    for row in node.bound_ports:
+        is_settled_vm = not row.type and not row.additional_chassis
+        if is_settled_vm and row.datapath in node.localnets:
+            found.append(_LocalPort(row, node.localnets[row.datapath]))
+
     routers = {row.datapath for row in node.bound_ports if row.type == "chassisredirect"}
-    ports = [row for row in node.ports_on(routers) if row.type == "patch"]
-    ports += (row for row in node.bound_ports if row.type == "l3gateway")
-    peers = node.bindings("logical_port", (PortOptions.peer(row.options) for row in ports))
-    switches = {row.logical_port: row.datapath for row in peers}
-    found = [(row, row.datapath) for row in vms] + [
-        (row, switches.get(PortOptions.peer(row.options), "")) for row in ports
-    ]
-    return [(row, node.localnets[switch]) for row, switch in found if switch in node.localnets]
+    router_ports = [row for row in node.ports_on(routers) if row.type == "patch"]
+    router_ports += [row for row in node.bound_ports if row.type == "l3gateway"]
+    peers = node.bindings("logical_port", [PortOptions.peer(row.options) for row in router_ports])
+    switch_of_peer = {row.logical_port: row.datapath for row in peers}
+    for row in router_ports:
+        switch = switch_of_peer.get(PortOptions.peer(row.options))
+        if switch and switch in node.localnets:
+            found.append(_LocalPort(row, node.localnets[switch]))
+    return found

@@ -1,4 +1,8 @@
-"""Checks that the largest packets of a host's VMs fit through its tunnels and uplinks."""
+"""Checks that the largest packets of a host's VMs fit through its tunnels and uplinks.
+
+If Geneve adds 58 bytes and the tunnels leave by eth0 with the MTU 1500, a VM's packets may have 1442 bytes. A VM with
+the MTU 1500 is then a fault. If its packets may avoid the narrow device, as with a second uplink, it is only a note.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +23,7 @@ from pyovn.diagnostics.tools.doctor.guests import Guest, guests, tunneled_guests
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.physical import bridge_vlan, mapped_bridges, network_of, uplinks_of, wire_vlan
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.doctor.tunnel_faults import is_in_userspace
 from pyovn.diagnostics.tools.doctor.tunnels import MAX_PEERS, overhead, tunnels, underlay_device
 from pyovn.schemas import sb, vswitch
 
@@ -50,20 +55,27 @@ def mtus(node: Node) -> Iterator[Fault]:
     """Check that the VMs' largest packets fit through the tunnels, or through the uplinks of their physical network,
     and through the devices of the other local ports of their switch.
     """
-    yield from _of_switches(node)
+    yield from _narrow_neighbors(node)
     for (bridge, way), ports in _ports_by_uplinks(node).items():
         yield from _too_large(guests(node, ports, way.fits), way, f"the uplink of {bridge}")
     if tunnels(node) and any(row.mtu for row in node.plugged.values()):
-        devices = [(underlay_device(node, tunnel), overhead(tunnel)) for tunnel in tunnels(node)[:MAX_PEERS]]
-        distinct = sorted({(device["ifname"], device["mtu"], extra) for device, extra in devices})
-        way = min(
-            (_underlay(node, name, mtu)._replace(overhead=extra) for name, mtu, extra in distinct),
-            key=lambda way: way.fits,
-        )
+        way = _narrowest_tunnel(node)
         yield from _too_large(tunneled_guests(node, way.fits), way, "the tunnels")
 
 
-def _of_switches(node: Node) -> Iterator[Fault]:
+def _narrowest_tunnel(node: Node) -> Way:
+    # Most tunnels share their device and their overhead.
+    distinct = set()
+    for tunnel in tunnels(node)[:MAX_PEERS]:
+        device = underlay_device(node, tunnel)
+        distinct.add((device["ifname"], device["mtu"], overhead(tunnel)))
+    ways = []
+    for name, mtu, added_bytes in sorted(distinct):
+        ways.append(_underlay(node, name, mtu)._replace(overhead=added_bytes))
+    return min(ways, key=lambda way: way.fits)
+
+
+def _narrow_neighbors(node: Node) -> Iterator[Fault]:
     """The findings for a port whose device is narrower than the packets of another local port of its switch."""
     if len({row.mtu for row in node.plugged.values() if row.mtu}) < 2:
         return
@@ -73,11 +85,8 @@ def _of_switches(node: Node) -> Iterator[Fault]:
     for ports in by_switch.values():
         narrowest = min(ports, key=lambda row: (node.plugged[row.logical_port].mtu or 0, row.type != "localport"))
         interface = node.plugged[narrowest.logical_port]
-        larger = [
-            guest
-            for guest in guests(node, ports, interface.mtu or 0)
-            if guest.port != narrowest.logical_port and not guest.doubt
-        ]
+        larger = guests(node, ports, above=interface.mtu or 0)
+        larger = [guest for guest in larger if guest.port != narrowest.logical_port and not guest.doubt]
         if not larger:
             continue
         vm = max(larger, key=lambda guest: guest.mtu)
@@ -110,61 +119,65 @@ def _ports_by_uplinks(node: Node) -> dict[tuple[str, Way], list[sb.PortBinding]]
     bridges = mapped_bridges(node)
     uplinks = cache(partial(_uplinks, node))
     found = dict[tuple[str, Way], list[sb.PortBinding]]()
-    if bridges and node.plugged:
-        for row in node.bound_ports:
-            for localnet in node.localnets.get(row.datapath, ()):
-                bridge = bridges.get(network_of(localnet), "")
-                if bridge in node.bridges and (way := uplinks(bridge, bridge_vlan(node, bridge, localnet))).hops:
-                    found.setdefault((bridge, way), []).append(row)
+    if not bridges or not node.plugged:
+        return found
+    for row in node.bound_ports:
+        for localnet in node.localnets.get(row.datapath, ()):
+            bridge = bridges.get(network_of(localnet), "")
+            if bridge not in node.bridges:
+                continue
+            way = uplinks(bridge, bridge_vlan(node, bridge, localnet))
+            if way.hops:
+                found.setdefault((bridge, way), []).append(row)
     return found
 
 
 def _uplinks(node: Node, bridge: str, vlan: int) -> Way:
-    """The working uplinks that carry a VLAN.
-
-    A bond may use any of its members, but of several ports, only one need lead to the network.
-    """
-    rows = [
-        row
-        for row in uplinks_of(node, bridge)
-        if row.link_state != "down" and wire_vlan(node.port_of[row.name], vlan) is not None
-    ]
-    ports = dict[str, list[float]]()
-    for row in rows:
-        ports.setdefault(node.port_of[row.name].name, []).append(row.mtu or math.inf)
-    return Way(_hops(rows), max(map(min, ports.values()), default=math.inf))
+    """The working uplinks that carry a VLAN."""
+    interfaces = []
+    mtus_of_port: dict[str, list[float]] = {}
+    for row in uplinks_of(node, bridge):
+        port = node.port_of[row.name]
+        if row.link_state != "down" and wire_vlan(port, vlan) is not None:
+            interfaces.append(row)
+            mtus_of_port.setdefault(port.name, []).append(row.mtu or math.inf)
+    # A bond may use any of its members, but of several ports, only one need lead to the network.
+    narrowest_members = [min(members) for members in mtus_of_port.values()]
+    return Way(_hops(interfaces), sure_mtu=max(narrowest_members, default=math.inf))
 
 
 def _hops(interfaces: list[vswitch.Interface]) -> tuple[Hop, ...]:
-    return tuple(
-        Hop(row.mtu, row.name, bool(row.mtu_request) or row.type.startswith("dpdk")) for row in interfaces if row.mtu
-    )
+    hops = []
+    for row in interfaces:
+        if row.mtu:
+            needs_request = bool(row.mtu_request) or row.type.startswith("dpdk")
+            hops.append(Hop(row.mtu, row.name, needs_request))
+    return tuple(hops)
 
 
 def _underlay(node: Node, device: str, mtu: int) -> Way:
     """The way through the device by which a tunnel's packets leave, and through its bridge if it is an
     internal port.
     """
-    found = (
-        (bridge, row)
-        for bridge, rows in node.bridges.items()
-        for row in rows
-        if row.name == device and row.type == "internal"
-    )
-    bridge, own = next(found, ("", None))
-    if own is None:
-        return Way((Hop(mtu, device),), mtu)
-    uplinks = _uplinks(node, bridge, node.port_of[own.name].tag or 0)
-    is_pinned = bool(own.mtu_request)
-    # Without mtu_request, ovs-vswitchd gives an internal port the smallest MTU of the bridge's other devices, even of
-    # unused ones.
-    members = () if is_pinned else _hops(uplinks_of(node, bridge))
-    hops = members if members and min(members).mtu == mtu else (Hop(mtu, device, is_pinned), *uplinks.hops)
-    # The userspace datapath sends a tunnel's packets straight to the uplinks.
-    in_userspace = {
-        row.name for row in node.rows(vswitch.Bridge, "name datapath_type") if row.datapath_type == "netdev"
-    }
-    return Way(hops, uplinks.sure_mtu if node.integration_bridge in in_userspace else min(mtu, uplinks.sure_mtu))
+    for bridge, interfaces in node.bridges.items():
+        for row in interfaces:
+            if row.name == device and row.type == "internal":
+                return _through_internal_port(node, bridge, row, mtu)
+    return Way((Hop(mtu, device),), sure_mtu=mtu)
+
+
+def _through_internal_port(node: Node, bridge: str, internal: vswitch.Interface, mtu: int) -> Way:
+    uplinks = _uplinks(node, bridge, node.port_of[internal.name].tag or 0)
+    hops = (Hop(mtu, internal.name, needs_request=bool(internal.mtu_request)), *uplinks.hops)
+    if not internal.mtu_request:
+        # ovs-vswitchd then gives the port the smallest MTU of the bridge's other devices, even of unused ones.
+        members = _hops(uplinks_of(node, bridge))
+        if members and min(members).mtu == mtu:
+            hops = members
+    if is_in_userspace(node):
+        # The userspace datapath sends a tunnel's packets straight to the uplinks.
+        return Way(hops, uplinks.sure_mtu)
+    return Way(hops, min(mtu, uplinks.sure_mtu))
 
 
 def _too_large(vms: list[Guest], way: Way, name: str) -> Iterator[Fault]:
@@ -178,23 +191,26 @@ def _too_large(vms: list[Guest], way: Way, name: str) -> Iterator[Fault]:
 
     if not vms:
         return
-    vm, narrowest = max(vms, key=lambda vm: (is_lost(vm), not vm.doubt, vm.mtu)), min(way.hops)
+    vm = max(vms, key=lambda vm: (is_lost(vm), not vm.doubt, vm.mtu))
     if vm.doubt:
         raise CannotCheck(vm.doubt)
+
+    narrowest = min(way.hops)
     problem, limit, advice = small_mtu(name, narrowest.name, narrowest.mtu, way.overhead)
     evidence = f"{vm.port} has the MTU {vm.mtu}, {'' if way.overhead else 'and '}{limit}"
-    needed = vm.mtu + way.overhead
     if vm.reason:
         evidence += f"; {vm.port} is on a physical network, but {vm.reason}"
     if vm.router_port and is_lost(vm):
         advice += f", or options:gateway_mtu={way.fits} on {vm.router_port}"
-    fix = chained(*(_widening(hop, needed) for hop in way.hops if hop.mtu < needed), advice=f"or {advice}")
-    condition = vm.condition if vm.sure_mtu <= way.fits else f"they pass {narrowest.name}"
-    yield (
-        host_fault(problem, evidence, fix)
-        if is_lost(vm)
-        else host_note(f"{problem}, which matters only if {condition}", evidence, fix)
-    )
+    needed = vm.mtu + way.overhead
+    widenings = [_widening(hop, needed) for hop in way.hops if hop.mtu < needed]
+    fix = chained(*widenings, advice=f"or {advice}")
+
+    if is_lost(vm):
+        yield host_fault(problem, evidence, fix)
+    else:
+        condition = vm.condition if vm.sure_mtu <= way.fits else f"they pass {narrowest.name}"
+        yield host_note(f"{problem}, which matters only if {condition}", evidence, fix)
 
 
 def _widening(hop: Hop, mtu: int) -> Fix:

@@ -25,9 +25,10 @@ MAX_ROUTERS, MAX_GATEWAYS = 8, 8
 
 
 def next_hops(node: Node) -> Iterator[Fault]:
-    wanted = [
-        hop for port, localnets in node.gateway_ports[:MAX_ROUTERS] for hop in hops.of_router(node, port, localnets)
-    ]
+    wanted: list[hops.NextHop] = []
+    for port, localnets in node.gateway_ports[:MAX_ROUTERS]:
+        wanted += hops.of_router(node, port, localnets)
+    # One more than the limit shows whether any are left out.
     gateways = list(islice(hops.of_vms(node), MAX_GATEWAYS + 1))
     host = NodeProbeHost(node, THIS_HOST)
     unreachable = set()
@@ -60,11 +61,9 @@ def next_hops(node: Node) -> Iterator[Fault]:
 def _uplink(node: Node, host: NodeProbeHost, localnets: list[sb.PortBinding]) -> Uplink:
     """The connection by which frames from these localnet ports leave this host."""
     for localnet in localnets:
-        uplink = (
-            host.uplink(localnet.logical_port)
-            if mapped_bridges(node).get(network_of(localnet)) in node.bridges
-            else None
-        )
+        if mapped_bridges(node).get(network_of(localnet)) not in node.bridges:
+            continue
+        uplink = host.uplink(localnet.logical_port)
         if uplink and uplink.devices and uplink.is_watched:
             return uplink
     networks = sorted(set(map(network_of, localnets)))

@@ -28,12 +28,11 @@ class NextHop(NamedTuple):
 def of_router(node: Node, port: sb.PortBinding, localnets: list[sb.PortBinding]) -> Iterator[NextHop]:
     """The next hops of a gateway port that have to answer ARP or ND. One with a static MAC binding does not."""
     flows = node.rows(sb.LogicalFlow, "actions", "logical_datapath", [port.datapath])
-    hops = {
-        hop
-        for flow in flows
-        if port.logical_port in flow.actions
-        for hop in _routed_to(flow.actions, port.logical_port)
-    }
+    hops = set[str]()
+    for flow in flows:
+        # The test for the name saves parsing most flows.
+        if port.logical_port in flow.actions:
+            hops.update(_routed_to(flow.actions, port.logical_port))
     if not hops:
         return
     static = node.rows(sb.StaticMACBinding, "ip", "logical_port", [port.logical_port])

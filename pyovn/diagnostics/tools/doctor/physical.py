@@ -1,9 +1,16 @@
-"""Checks of the host's connections to physical networks."""
+"""Checks of the host's connections to physical networks.
+
+    switch public ── localnet port ── br-int ── patch ports ── br-ex ── eth1 ── physical network physnet
+
+With `ovn-bridge-mappings=physnet:br-ex`, br-ex is the *provider bridge* of physnet, and eth1 is its *uplink*. A missing
+mapping or a dead uplink is a fault only if this host needs the network, which `_needed_localnets` decides.
+"""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Callable, Collection, Iterator
+from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import Blank, Fix, chained, command, joined
@@ -38,6 +45,19 @@ from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
 _SINGLE_VLAN_MODES = ("access", "dot1q-tunnel")
 
 
+class _NeededNetwork(NamedTuple):
+    """A logical switch that this host must connect to a physical network."""
+
+    localnets: list[sb.PortBinding]
+    reason: str
+
+
+class _BridgeVlan(NamedTuple):
+    bridge: str
+    vlan: int
+    """0 for untagged frames."""
+
+
 def mapped_bridges(node: Node) -> dict[str, str]:
     """The bridge of each physical network."""
     return dict(parse_bridge_mappings(HostIds.ovn_bridge_mappings(node.settings)))
@@ -67,7 +87,10 @@ def wire_vlan(port: vswitch.Port, vlan: int) -> int | None:
     mode = _vlan_mode(port)
     if vlan == native and mode != "trunk":
         return vlan if mode == "native-tagged" else 0
-    return vlan if mode not in _SINGLE_VLAN_MODES and (not trunks or vlan in trunks) else None
+    if mode in _SINGLE_VLAN_MODES:
+        return None
+    carries_all_vlans = not trunks
+    return vlan if carries_all_vlans or vlan in trunks else None
 
 
 def _vlan_mode(port: vswitch.Port) -> str:
@@ -78,10 +101,13 @@ def bridge_vlan(node: Node, bridge: str, localnet: sb.PortBinding) -> int:
     """The VLAN of a localnet port's frames in the provider bridge: their tag, or else the tag of the patch port by
     which they enter.
     """
-    name = f"patch-{localnet.logical_port}-to-{node.integration_bridge}"
-    return localnet.tag or next(
-        (node.port_of[row.name].tag or 0 for row in node.bridges[bridge] if row.name == name), 0
-    )
+    patch = f"patch-{localnet.logical_port}-to-{node.integration_bridge}"
+    if localnet.tag:
+        return localnet.tag
+    for row in node.bridges[bridge]:
+        if row.name == patch:
+            return node.port_of[patch].tag or 0
+    return 0
 
 
 def has_address(node: Node, bridge: str) -> bool:
@@ -107,8 +133,10 @@ def _not_forwarding(node: Node) -> Iterator[Fault]:
     """The findings if this host is the next hop of its own routers or VMs, and does not forward."""
     if not any(has_address(node, bridge) for bridge in mapped_bridges(node).values()):
         return
-    of_routers = (hop for port, localnets in node.gateway_ports for hop in next_hops.of_router(node, port, localnets))
-    hops = {str(hop.address) for hop in (*of_routers, *next_hops.of_vms(node))}
+    hops = set[str]()
+    for port, localnets in node.gateway_ports:
+        hops.update(str(hop.address) for hop in next_hops.of_router(node, port, localnets))
+    hops.update(str(hop.address) for hop in next_hops.of_vms(node))
     for own in node.addresses:
         if own.ip in hops and (fault := forwarding_fault(node, THIS_HOST, own.device, ipv6=own.ipv6)):
             yield from_probe(fault)
@@ -141,7 +169,8 @@ def _logical_addresses(node: Node, switch: str) -> Iterator[tuple[str, PortAddre
     ports = node.ports_on([switch])
     routers = node.bindings("logical_port", filter(None, (PortOptions.peer(row.options) for row in ports)))
     seen = set()
-    for row in (*routers, *(row for row in ports if row.type or row.chassis)):
+    active_ports = [row for row in ports if row.type or row.chassis]
+    for row in (*routers, *active_ports):
         entries = tuple(RESIDENT.sub("", text) for text in (*row.mac, *row.nat_addresses))
         for address in addresses_in(entries):
             if address.ip not in seen and row.type not in ("external", "virtual"):
@@ -192,39 +221,48 @@ def _address_on_uplink(own: LocalAddress, bridge: str, *, is_on_bridge: bool) ->
 
 
 def _dropped_vlans(node: Node) -> Iterator[Fault]:
-    mapped = {
-        network: bridge
-        for network, bridge in mapped_bridges(node).items()
-        if bridge in node.bridges and uplinks_of(node, bridge)
-    }
-    ports = [node.port_of[row.name] for bridge in mapped.values() for row in uplinks_of(node, bridge)]
+    """The findings for the VLANs that this host needs, and that no uplink of their bridge carries."""
+    bridge_of_network = {}
+    ports = []
+    for network, bridge in mapped_bridges(node).items():
+        if bridge in node.bridges and uplinks_of(node, bridge):
+            bridge_of_network[network] = bridge
+            ports += [node.port_of[row.name] for row in uplinks_of(node, bridge)]
     if all(port.tag is None and not port.trunks for port in ports):
         return
 
-    def dropped(localnets: list[sb.PortBinding]) -> Iterator[tuple[str, int]]:
+    def dropped(localnets: list[sb.PortBinding]) -> Iterator[_BridgeVlan]:
         for localnet in localnets:
-            if network_of(localnet) in mapped:
-                bridge = mapped[network_of(localnet)]
+            if network_of(localnet) in bridge_of_network:
+                bridge = bridge_of_network[network_of(localnet)]
                 vlan = bridge_vlan(node, bridge, localnet)
-                if all(wire_vlan(node.port_of[row.name], vlan) is None for row in uplinks_of(node, bridge)) and (
-                    vlan or not has_address(node, bridge)
-                ):
-                    yield bridge, vlan
+                if not _carries_vlan(node, bridge, vlan):
+                    yield _BridgeVlan(bridge, vlan)
 
-    found = dict[tuple[str, int], str]()
-    for localnets, reason in _needed_localnets(node, lambda rows: any(dropped(rows))):
-        found |= {each: reason for each in dropped(localnets) if each not in found}
-    for (bridge, vlan), reason in found.items():
+    reasons: dict[_BridgeVlan, str] = {}
+    for needed in _needed_localnets(node, lambda localnets: any(dropped(localnets))):
+        for bridge_and_vlan in dropped(needed.localnets):
+            reasons.setdefault(bridge_and_vlan, needed.reason)
+
+    for (bridge, vlan), reason in reasons.items():
         port = node.port_of[uplinks_of(node, bridge)[0].name]
-        is_single = _vlan_mode(port) in _SINGLE_VLAN_MODES
-        setting = f"tag={port.tag or 0}" if is_single else f"trunks={','.join(map(str, sorted(port.trunks)))}"
-        fix = (
-            vsctl("clear", "Port", port.name, "tag", "vlan_mode")
-            if is_single
-            else vsctl("add", "Port", port.name, "trunks", str(vlan))
-        )
-        problem = f"the uplink of the bridge {bridge} does not carry {f'VLAN {vlan}' if vlan else 'untagged frames'}"
+        if _vlan_mode(port) in _SINGLE_VLAN_MODES:
+            setting = f"tag={port.tag or 0}"
+            fix = vsctl("clear", "Port", port.name, "tag", "vlan_mode")
+        else:
+            setting = "trunks=" + ",".join(map(str, sorted(port.trunks)))
+            fix = vsctl("add", "Port", port.name, "trunks", str(vlan))
+        frames = f"VLAN {vlan}" if vlan else "untagged frames"
+        problem = f"the uplink of the bridge {bridge} does not carry {frames}"
         yield host_fault(problem, f"{port.name} has {setting}, and this host needs that network: {reason}", fix)
+
+
+def _carries_vlan(node: Node, bridge: str, vlan: int) -> bool:
+    """Whether frames of a VLAN can leave a bridge: by an uplink, or if they are untagged, by the host's own stack."""
+    for row in uplinks_of(node, bridge):
+        if wire_vlan(node.port_of[row.name], vlan) is not None:
+            return True
+    return vlan == 0 and has_address(node, bridge)
 
 
 def _missing_uplinks(node: Node) -> Iterator[Fault]:
@@ -232,27 +270,23 @@ def _missing_uplinks(node: Node) -> Iterator[Fault]:
         if bridge not in node.bridges:
             fault = missing_bridge(node.configured, network)
             unused = sorted(node.bridges.keys() - {node.integration_bridge, *mapped_bridges(node).values()})
-            if meant := nearest(bridge, unused, 0.8):
-                fault = replace(
-                    fault,
-                    remedy=(mapping_fix("", mapped_bridges(node) | {network: as_similar_name(meant[0], "BRIDGE")}),),
-                )
+            if similar := nearest(bridge, unused, 0.8):
+                corrected = mapped_bridges(node) | {network: as_similar_name(similar[0], "BRIDGE")}
+                fault = replace(fault, remedy=(mapping_fix("", corrected),))
             yield from_catalogue(fault, f"the bridges are {some_of(sorted(node.bridges))}")
             continue
+
         findings = list(_down_uplinks(node, bridge))
         if not uplinks_of(node, bridge) and not has_address(node, bridge):
-            evidence = f"its interfaces are {some_of(sorted(row.name for row in node.bridges[bridge]))}"
-            findings = [
-                host_fault(
-                    f"the bridge {bridge} has no uplink to the physical network {network}",
-                    evidence,
-                    _add_uplink(node, bridge),
-                )
-            ]
+            problem = f"the bridge {bridge} has no uplink to the physical network {network}"
+            interfaces = sorted(row.name for row in node.bridges[bridge])
+            findings = [host_fault(problem, f"its interfaces are {some_of(interfaces)}", _add_uplink(node, bridge))]
         for finding in findings:
-            sentence = f"{finding.sentence}, but this host does not need that network now"
-            note = replace(finding, sentence=sentence, is_warning=True)
-            yield finding if _may_need(node, network, bridge) else note
+            if _may_need(node, network, bridge):
+                yield finding
+            else:
+                sentence = f"{finding.sentence}, but this host does not need that network now"
+                yield replace(finding, sentence=sentence, is_warning=True)
 
 
 def _add_uplink(node: Node, bridge: str) -> Fix:
@@ -260,9 +294,10 @@ def _add_uplink(node: Node, bridge: str) -> Fix:
 
     It names a device only if the host has exactly one spare network card with a link.
     """
-    taken = {row.name for rows in node.bridges.values() for row in rows} | {
-        row.get("link") for row in node.devices.values()
-    }
+    # A card with a VLAN device is named in that device's `link`.
+    taken = {device.get("link") for device in node.devices.values()}
+    for interfaces in node.bridges.values():
+        taken.update(row.name for row in interfaces)
     spare = []
     for name, device in node.devices.items():
         is_used = name in taken or "master" in device or has_address(node, name)
@@ -284,7 +319,8 @@ def _may_need(node: Node, network: str, bridge: str) -> bool:
     def is_on_network(localnets: list[sb.PortBinding]) -> bool:
         return network in map(network_of, localnets)
 
-    if any(has_address(node, name) for name in (bridge, *(row.name for row in node.bridges[bridge]))):
+    devices = [bridge, *(row.name for row in node.bridges[bridge])]
+    if any(has_address(node, name) for name in devices):
         return True
     try:
         is_bound = any(row.type in ("l2gateway", "external") for row in node.bound_ports)
@@ -305,16 +341,18 @@ def has_live_uplink(node: Node, bridge: str) -> bool:
     """
     if bridge not in node.bridges:
         return False
-    return not any(_down_uplinks(node, bridge)) if uplinks_of(node, bridge) else has_address(node, bridge)
+    if not uplinks_of(node, bridge):
+        return has_address(node, bridge)
+    return not any(_down_uplinks(node, bridge))
 
 
 def _down_uplinks(node: Node, bridge: str) -> Iterator[Fault]:
     links = uplinks_of(node, bridge)
     if links and all(row.error or row.link_state == "down" for row in links):
-        yield _down(node, f"the uplink of the bridge {bridge} is down", links[0].name, links[0].error)
+        yield _device_is_down(node, f"the uplink of the bridge {bridge} is down", links[0].name, links[0].error)
 
 
-def _down(node: Node, problem: str, device: str, error: str | None = None) -> Fault:
+def _device_is_down(node: Node, problem: str, device: str, error: str | None = None) -> Fault:
     if "UP" in node.devices.get(device, {}).get("flags", ()) and not error:
         return host_fault(
             problem,
@@ -333,7 +371,7 @@ def down_underlay(node: Node, *, skipped: Collection[str] = ()) -> Iterator[Faul
     for name, address in underlay_addresses(node):
         flags = node.devices[name]["flags"]
         if "UP" not in flags or ("NO-CARRIER" in flags and name not in node.bridges):
-            yield _down(node, f"the device of the tunnel endpoint {address} is down", name)
+            yield _device_is_down(node, f"the device of the tunnel endpoint {address} is down", name)
         elif name in node.bridges and name not in skipped:
             yield from _down_uplinks(node, name)
 
@@ -407,16 +445,16 @@ def _different_flows(node: Node, bridge: str) -> Iterator[Fault]:
         "recompute",
         advice="if the switch refuses the flows, the daemon's log has the reason",
     )
-    if some := result.get("missing"):
+    if difference := result.get("missing"):
         yield host_fault(
-            f"{bridge} lacks {counted(some['count'], 'flow')} of ovn-controller",
-            f"the first is `{some['expected']}`",
+            f"{bridge} lacks {counted(difference['count'], 'flow')} of ovn-controller",
+            f"the first is `{difference['expected']}`",
             fix,
         )
-    if some := result.get("modified"):
-        evidence = f"the first is `{some['found']}`, and should be `{some['expected']}`"
-        yield host_fault(f"{bridge} has {counted(some['count'], 'modified flow')}", evidence, fix)
-    if some := result.get("added"):
+    if difference := result.get("modified"):
+        evidence = f"the first is `{difference['found']}`, and should be `{difference['expected']}`"
+        yield host_fault(f"{bridge} has {counted(difference['count'], 'modified flow')}", evidence, fix)
+    if difference := result.get("added"):
         fix = command(
             "ovs-ofctl",
             "-O",
@@ -424,11 +462,13 @@ def _different_flows(node: Node, bridge: str) -> Iterator[Fault]:
             "--strict",
             "del-flows",
             bridge,
-            some["match"],
+            difference["match"],
             advice="unless it is wanted",
         )
         yield host_note(
-            f"{bridge} has {counted(some['count'], 'flow')} of another program", f"the first is `{some['found']}`", fix
+            f"{bridge} has {counted(difference['count'], 'flow')} of another program",
+            f"the first is `{difference['found']}`",
+            fix,
         )
 
 
@@ -437,7 +477,9 @@ def _sharing_mac(node: Node, bridge: str) -> Iterator[str]:
     own = node.devices.get(bridge, {}).get("address")
     for row, localnets in node.gateway_ports:
         is_on_bridge = any(mapped_bridges(node).get(network_of(localnet)) == bridge for localnet in localnets)
-        if row.type == "l3gateway" and is_on_bridge and any(text.lower().split()[:1] == [own] for text in row.mac):
+        # An entry of the column `mac` is a MAC address, followed by IP addresses.
+        has_same_mac = any(entry.lower().split()[:1] == [own] for entry in row.mac)
+        if row.type == "l3gateway" and is_on_bridge and has_same_mac:
             yield row.logical_port
 
 
@@ -446,14 +488,28 @@ def mappings(node: Node) -> Iterator[Fault]:
     MAC address where its routers need one. Of a switch with several localnet ports, it needs only one network.
     """
     mapped = mapped_bridges(node)
+
+    def is_unmapped(localnets: list[sb.PortBinding]) -> bool:
+        return not any(network_of(row) in mapped for row in localnets)
+
     reported = set()
-    for localnets, reason in _needed_localnets(node, lambda rows: mapped.keys().isdisjoint(map(network_of, rows))):
-        ports = {network_of(row): row.logical_port for row in localnets}
-        unused = sorted(mapped.keys() - {network_of(row) for rows in node.localnets.values() for row in rows})
-        if frozenset(ports) not in reported and (fault := unmapped(node.configured, ports, node.all_chassis, unused)):
-            reported.add(frozenset(ports))
+    for localnets, reason in _needed_localnets(node, is_unmapped):
+        port_of_network = {network_of(row): row.logical_port for row in localnets}
+        networks = frozenset(port_of_network)
+        if networks in reported:
+            continue
+        if fault := unmapped(node.configured, port_of_network, node.all_chassis, _unused_mappings(node)):
+            reported.add(networks)
             yield from_catalogue(fault, reason)
     yield from _missing_chassis_macs(node)
+
+
+def _unused_mappings(node: Node) -> list[str]:
+    """The physical networks that this host maps, and that no localnet port names."""
+    unused = set(mapped_bridges(node))
+    for localnets in node.localnets.values():
+        unused.difference_update(map(network_of, localnets))
+    return sorted(unused)
 
 
 def _missing_chassis_macs(node: Node) -> Iterator[Fault]:
@@ -463,16 +519,15 @@ def _missing_chassis_macs(node: Node) -> Iterator[Fault]:
     pairs, _ = parse_mac_mappings(HostIds.ovn_chassis_mac_mappings(node.settings))
     macs = {network: format_mac(mac) for network, mac in pairs}
     lacking = {switch: network for switch, network in _mapped_switches(node).items() if network not in macs}
+
+    # For each network on which the host needs an address, the reason.
     missing = {lacking[switch]: reason for switch, reason in bridged_redirects(node, lacking)}
     for link, reason in routed_switches(node, lacking):
         if link.receiver and node.is_elsewhere(link.receiver):
-            missing.setdefault(
-                lacking[link.side.datapath], f"{reason}, and that router port has reside-on-redirect-chassis"
-            )
-    wanted = joined(
-        ",", (f"{network}:" + mac for network, mac in (macs | dict.fromkeys(missing, Blank("MAC"))).items())
-    )
-    setting = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-chassis-mac-mappings=" + wanted)
+            network = lacking[link.switch]
+            missing.setdefault(network, f"{reason}, and that router port has reside-on-redirect-chassis")
+
+    setting = vsctl("set", "Open_vSwitch", ".", _with_new_macs(macs, missing))
     for network, reason in missing.items():
         # The bridge has learned the router's address from those frames, and would keep dropping the ones that are sent
         # to it.
@@ -486,94 +541,115 @@ def _missing_chassis_macs(node: Node) -> Iterator[Fault]:
     yield from _moving_macs(node, macs, missing)
 
 
+def _with_new_macs(macs: dict[str, str], networks: Collection[str]) -> str:
+    """The setting with the host's present `macs`, and with a placeholder for each of the `networks`."""
+    wanted = macs | dict.fromkeys(networks, Blank("MAC"))
+    entries = [f"{network}:" + mac for network, mac in wanted.items()]
+    return "external_ids:ovn-chassis-mac-mappings=" + joined(",", entries)
+
+
 def _moving_macs(node: Node, macs: dict[str, str], reported: Collection[str]) -> Iterator[Fault]:
     """Notes for the physical networks to which this host routes from a MAC address that other hosts use too.
 
-    `macs` has its own.
+    `macs` has the host's own address on each network. The networks in `reported` have a finding already.
     """
-    switches = {switch: network for switch, network in _mapped_switches(node).items() if network not in reported}
-    shared = {
-        network: "this host has no MAC address of its own" for network in switches.values() if network not in macs
-    }
+    network_of_switch = {}
+    problems = {}
+    for switch, network in _mapped_switches(node).items():
+        if network not in reported:
+            network_of_switch[switch] = network
+            if network not in macs:
+                problems[network] = "this host has no MAC address of its own"
     for host in node.all_chassis:
         pairs, _ = parse_mac_mappings(ChassisConfig.ovn_chassis_mac_mappings(host.other_config))
         for network, mac in pairs:
             if host.uuid != node.chassis.uuid and macs.get(network) == format_mac(mac):
-                shared[network] = f"{host.title} has the same MAC address as this host"
-    routed = routed_switches(node, [switch for switch in switches if switches[switch] in shared])
-    reasons = {switches[link.side.datapath]: reason for link, reason in routed if not link.receiver}
+                problems[network] = f"{host.title} has the same MAC address as this host"
+
+    affected = [switch for switch, network in network_of_switch.items() if network in problems]
+    reasons = {}
+    for link, reason in routed_switches(node, affected):
+        if not link.receiver:
+            reasons[network_of_switch[link.switch]] = reason
+
     for network, reason in reasons.items():
-        wanted = joined(",", (f"{each}:" + mac for each, mac in (macs | {network: Blank("MAC")}).items()))
-        fix = vsctl(
-            "set",
-            "Open_vSwitch",
-            ".",
-            "external_ids:ovn-chassis-mac-mappings=" + wanted,
-            advice="with an unused unicast address",
-        )
+        setting = _with_new_macs(macs, [network])
+        fix = vsctl("set", "Open_vSwitch", ".", setting, advice="with an unused unicast address")
         evidence = f"{reason}; physical switches then see one address move between ports, and some block it"
-        yield host_note(f"{shared[network]} on the physical network {network}", evidence, fix)
+        yield host_note(f"{problems[network]} on the physical network {network}", evidence, fix)
 
 
 def _mapped_switches(node: Node) -> dict[str, str]:
     """The logical switches that this host bridges to a physical network, each with that network."""
     mapped = mapped_bridges(node)
-    return {
-        switch: network_of(row) for switch, rows in node.localnets.items() for row in rows if network_of(row) in mapped
-    }
+    networks = {}
+    for switch, localnets in node.localnets.items():
+        for localnet in localnets:
+            if network_of(localnet) in mapped:
+                networks[switch] = network_of(localnet)
+    return networks
 
 
-def _needed_localnets(
-    node: Node, is_cut_off: Callable[[list[sb.PortBinding]], bool]
-) -> Iterator[tuple[list[sb.PortBinding], str]]:
-    """The localnet ports of each logical switch that this host needs although `is_cut_off` holds for them, with the
-    reason.
+def _needed_localnets(node: Node, is_cut_off: Callable[[list[sb.PortBinding]], bool]) -> Iterator[_NeededNetwork]:
+    """The logical switches that this host needs on a physical network, although `is_cut_off` holds for their localnet
+    ports. A switch comes once for each reason.
     """
-    yield from (
-        (rows, f"it is the gateway of {port.logical_port}") for port, rows in node.gateway_ports if is_cut_off(rows)
-    )
-    cut_off = {switch: rows for switch, rows in node.localnets.items() if is_cut_off(rows)}
-    vms = {row.logical_port: row.datapath for row in node.bound_ports if not row.type}
+    for port, localnets in node.gateway_ports:
+        if is_cut_off(localnets):
+            yield _NeededNetwork(localnets, f"it is the gateway of {port.logical_port}")
+
+    cut_off = {switch: localnets for switch, localnets in node.localnets.items() if is_cut_off(localnets)}
+    vms = [row for row in node.bound_ports if not row.type]
     # Require only networks that some host maps. If no host maps a logical switch's network, its VMs use the tunnels.
-    elsewhere = {network for row in node.all_chassis for network in row.mappings}
-    for name, switch in vms.items():
-        if any(network_of(row) in elsewhere for row in cut_off.get(switch, ())):
-            yield node.localnets[switch], f"the switch of {name} is on that network"
-    yield from (
-        (cut_off[switch], f"{vm} has a distributed floating IP there") for switch, vm in floating_ips(node, cut_off)
-    )
-    yield from ((cut_off[switch], reason) for switch, reason in bridged_redirects(node, cut_off))
+    mapped_anywhere = {network for host in node.all_chassis for network in host.mappings}
+    for vm in vms:
+        localnets = cut_off.get(vm.datapath, [])
+        if any(network_of(row) in mapped_anywhere for row in localnets):
+            yield _NeededNetwork(localnets, f"the switch of {vm.logical_port} is on that network")
+
+    for switch, reason in floating_ips(node, cut_off):
+        yield _NeededNetwork(cut_off[switch], reason)
+    for switch, reason in bridged_redirects(node, cut_off):
+        yield _NeededNetwork(cut_off[switch], reason)
     # A host that does not map a switch's network sends the packets that it routes there through tunnels.
-    yield from (
-        (cut_off[link.side.datapath], reason)
-        for link, reason in routed_switches(node, cut_off.keys() & _mapped_switches(node))
-    )
+    for link, reason in routed_switches(node, cut_off.keys() & _mapped_switches(node)):
+        yield _NeededNetwork(cut_off[link.switch], reason)
 
 
 def mac_bindings(node: Node) -> Iterator[Fault]:
     """Check that routers have the right MAC addresses for the floating IPs and VMs of their physical networks."""
-    switches = (
-        node.localnets
-        if node.is_central
-        else [row.datapath for _, localnets in node.gateway_ports for row in localnets]
-    )
+    switches: list[str] = []
+    if node.is_central:
+        switches += node.localnets
+    else:
+        for _, localnets in node.gateway_ports:
+            switches += [row.datapath for row in localnets]
     ports = node.ports_on(switches)
-    owners: dict[tuple[str, str], set[int]] = {}
-    # A router never looks up its own addresses, so a binding for one of them is harmless.
-    unused: set[tuple[str, str]] = set()
-    # Leave out virtual ports and unbound ones, because another VM may hold their addresses with its own MAC address.
+
+    macs_by_switch_and_ip: dict[tuple[str, str], set[int]] = {}
+    own_ips_of_router_port: dict[str, set[str]] = {}
     for row in ports:
-        if row.type != "virtual" and (row.type or row.chassis):
-            for address in addresses_in(tuple(RESIDENT.sub("", text) for text in (*row.nat_addresses, *row.mac))):
-                owners.setdefault((row.datapath, str(address)), set()).add(address.mac)
-                unused.add((PortOptions.peer(row.options), str(address)))
-    switch_of = {PortOptions.peer(row.options): row.datapath for row in ports}
-    if owners:
-        for learned in node.rows(sb.MACBinding, "logical_port ip mac"):
-            ip = str(parse_address(learned.ip))
-            macs = owners.get((switch_of.get(learned.logical_port, ""), ip))
-            if macs and parse_mac(learned.mac) not in macs and (learned.logical_port, ip) not in unused:
-                yield stale(learned, f"the southbound database gives that address to {format_mac(min(macs))}")
+        # Another VM may hold the addresses of a virtual port or an unbound one, with its own MAC address.
+        is_unbound_vm = not row.type and not row.chassis
+        if row.type == "virtual" or is_unbound_vm:
+            continue
+        entries = tuple(RESIDENT.sub("", text) for text in (*row.nat_addresses, *row.mac))
+        for address in addresses_in(entries):
+            macs_by_switch_and_ip.setdefault((row.datapath, str(address)), set()).add(address.mac)
+            own_ips_of_router_port.setdefault(PortOptions.peer(row.options), set()).add(str(address))
+    if not macs_by_switch_and_ip:
+        return
+
+    switch_of_router_port = {PortOptions.peer(row.options): row.datapath for row in ports}
+    for learned in node.rows(sb.MACBinding, "logical_port ip mac"):
+        ip = str(parse_address(learned.ip))
+        # A router never looks up its own addresses, so a binding for one of them is harmless.
+        if ip in own_ips_of_router_port.get(learned.logical_port, ()):
+            continue
+        switch = switch_of_router_port.get(learned.logical_port, "")
+        macs = macs_by_switch_and_ip.get((switch, ip))
+        if macs and parse_mac(learned.mac) not in macs:
+            yield stale(learned, f"the southbound database gives that address to {format_mac(min(macs))}")
 
 
 def stale(binding: sb.MACBinding, evidence: str) -> Fault:

@@ -29,25 +29,27 @@ def dropping_ports(node: Node) -> Iterator[Fault]:
     _ = node.switch_version
     underlay = {name for name, _ in underlay_addresses(node)}
     for bridge, interfaces in sorted(node.bridges.items()):
-        is_used = bridge in (node.integration_bridge, *mapped_bridges(node).values()) or any(
-            row.name in underlay for row in interfaces
-        )
-        if is_used and (actions := _clearing_actions(node, bridge)):
-            needed = [row for row in interfaces if row.name in underlay] + _needed(node, bridge, set(actions))
-            yield from (
-                _dropping(node, bridge, row, action) for row in needed for action in actions.get(row.ofport or 0, ())
-            )
+        endpoints = [row for row in interfaces if row.name in underlay]
+        is_of_ovn = bridge in (node.integration_bridge, *mapped_bridges(node).values())
+        if not is_of_ovn and not endpoints:
+            continue
+        actions = _clearing_actions(node, bridge)
+        if not actions:
+            continue
+        for row in endpoints + _needed(node, bridge, set(actions)):
+            for action in actions.get(row.ofport or 0, ()):
+                yield _dropping(node, bridge, row, action)
 
 
 def _clearing_actions(node: Node, bridge: str) -> dict[int, list[str]]:
     """For the number of each port that drops packets, the actions of `mod-port` that end it."""
-    ports = _PORT.findall(node.system.run(*node.ofctl(bridge), "dump-ports-desc", bridge))
-    flags = {LOCAL if number == "LOCAL" else int(number): config.split() for number, config in ports}
-    return {
-        number: actions
-        for number, own in flags.items()
-        if (actions := [_DROPPING[flag] for flag in own if flag in _DROPPING])
-    }
+    description = node.system.run(*node.ofctl(bridge), "dump-ports-desc", bridge)
+    actions_of_port = {}
+    for name, flags in _PORT.findall(description):
+        number = LOCAL if name == "LOCAL" else int(name)
+        if actions := [_DROPPING[flag] for flag in flags.split() if flag in _DROPPING]:
+            actions_of_port[number] = actions
+    return actions_of_port
 
 
 def _needed(node: Node, bridge: str, dropping: set[int]) -> list[vswitch.Interface]:

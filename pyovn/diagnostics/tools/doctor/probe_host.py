@@ -91,7 +91,9 @@ class NodeProbeHost:
 
     def _packet_out(self, entrance: Entrance, frame: bytes) -> Sequence[str]:
         if entrance.vlan:
-            frame = frame[:12] + b"\x81\x00" + entrance.vlan.to_bytes(2) + frame[12:]
+            # An 802.1Q tag goes behind the two MAC addresses.
+            tag = b"\x81\x00" + entrance.vlan.to_bytes(2)
+            frame = frame[:12] + tag + frame[12:]
         program = self._node.ofctl(entrance.bridge)
         if self._node.speaks(entrance.bridge, CONTROLLER_PROTOCOL):
             program = "ovs-ofctl", "-O", CONTROLLER_PROTOCOL
@@ -118,10 +120,11 @@ class NodeProbeHost:
         )
         zones = {zone for key, zone in bridge.external_ids.items() if key.removeprefix(_ZONE_KEY) in owners}
         datapath = f"{bridge.datapath_type}@ovs-{bridge.datapath_type}" if bridge.datapath_type else "system@ovs-system"
-        dumps = (
-            node.system.ask("ovs-vswitchd", "dpctl/dump-conntrack", datapath, f"zone={zone}") for zone in sorted(zones)
-        )
-        return {int(number) for dump in dumps for number in re.findall(r"\b(?:sport|dport|id)=(\d+)", dump)}
+        numbers = set[int]()
+        for zone in sorted(zones):
+            dump = node.system.ask("ovs-vswitchd", "dpctl/dump-conntrack", datapath, f"zone={zone}")
+            numbers.update(map(int, re.findall(r"\b(?:sport|dport|id)=(\d+)", dump)))
+        return numbers
 
     # Ports
 
@@ -280,9 +283,8 @@ class NodeProbeHost:
             return []
         if binding.datapath in node.localnets or vm.entrance.vlan:
             return []
-        switch_key = sum(
-            row.tunnel_key for row in node.with_uuids(sb.DatapathBinding, "tunnel_key", [binding.datapath])
-        )
+        switches = node.with_uuids(sb.DatapathBinding, "tunnel_key", [binding.datapath])
+        switch_key = switches[0].tunnel_key if switches else 0
         pings = []
         for side, router_port in self._distributed_links(binding.datapath):
             peers = self._peers_with_router(router_port.datapath, [tunnel for tunnel in tunnels if tunnel.number > 0])

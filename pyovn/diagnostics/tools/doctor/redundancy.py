@@ -69,9 +69,9 @@ def conflicting_cluster(node: Node, database: str, status: ClusterStatus) -> str
     """
     if len(status.members) != 1:
         return ""
-    return "".join(
-        re.findall(rf"wrong cluster (\w+) \(expected {status.id}\)", node.recent_log(SERVERS[database]))[-1:]
-    )
+    log = node.recent_log(SERVERS[database])
+    others: list[str] = re.findall(rf"wrong cluster (\w+) \(expected {status.id}\)", log)
+    return others[-1] if others else ""
 
 
 def _second_cluster(node: Node, database: str, status: ClusterStatus, other: str) -> Fault:
@@ -135,19 +135,14 @@ def copies(node: Node) -> list[Copy]:
     found = []
     for database, daemon in node.servers.items():
         with suppress(CannotCheck):
-            if state := re.search(r"^state: backup\n(.*)", node.system.ask(daemon, "ovsdb-server/sync-status"), re.M):
-                found.append(
-                    Copy(
-                        daemon,
-                        database,
-                        "" if state[1].startswith("replicating") else f"its sync-status is `{state[1]}`",
-                    )
-                )
+            reply = node.system.ask(daemon, "ovsdb-server/sync-status")
+            if state := re.search(r"^state: backup\n(.*)", reply, re.M):
+                failure = "" if state[1].startswith("replicating") else f"its sync-status is `{state[1]}`"
+                found.append(Copy(daemon, database, failure))
     if node.has_relay:
         with suppress(CannotCheck):
-            found.append(
-                Copy(RELAY, SOUTHBOUND, "" if node.is_relay_connected() else "its row in _Server has connected=false")
-            )
+            failure = "" if node.is_relay_connected() else "its row in _Server has connected=false"
+            found.append(Copy(RELAY, SOUTHBOUND, failure))
     return found
 
 
@@ -162,7 +157,11 @@ def replication(node: Node) -> Iterator[Fault]:
             fix = with_its_options(f"restart_{_SHORT[database]}_ovsdb")
             yield unanswered(f"the backup server of {database} does not answer", error, fix)
     advice = "if the address is wrong; else check that server and the network"
-    for copy in node.settled(lambda: [each for each in copies(node) if each.failure], lambda failed: not failed):
+
+    def failed_copies() -> list[Copy]:
+        return [copy for copy in copies(node) if copy.failure]
+
+    for copy in node.settled(failed_copies, lambda failed: not failed):
         if copy.daemon == RELAY:
             source = next((word.split(":", 2)[-1] for word in node.arguments(RELAY) if word.startswith("relay:")), "")
             fix = command(

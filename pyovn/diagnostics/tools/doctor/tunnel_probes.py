@@ -1,4 +1,8 @@
-"""Probes the tunnels to the other hosts, with small packets and with large ones."""
+"""Probes the tunnels to the other hosts, with small packets and with large ones.
+
+A probe is a ping from a local VM to its router, sent through the tunnel, so that the other host answers. Only the
+tunnels that carry small pings get large ones. If no router can answer, pings between the hosts test the MTU instead.
+"""
 
 from __future__ import annotations
 
@@ -35,10 +39,10 @@ def _to_probe(node: Node) -> list[vswitch.Interface]:
     """
     _ = node.chassis, node.switch_version
     found = tunnels(node)
-    if not found and any(
-        row.type in UDP_PORTS and remote_of(row) == "flow" for row in node.bridges.get(node.integration_bridge, ())
-    ):
-        raise CannotCheck("flow-based tunnels are not probed")
+    if not found:
+        for row in node.bridges.get(node.integration_bridge, ()):
+            if row.type in UDP_PORTS and remote_of(row) == "flow":
+                raise CannotCheck("flow-based tunnels are not probed")
     return found
 
 
@@ -53,7 +57,10 @@ def _senders(node: Node) -> list[str]:
         interface = node.plugged.get(row.logical_port)
         if interface and not lacks_carrier(interface) and row.datapath not in node.localnets:
             by_switch.setdefault(row.datapath, []).append(row.logical_port)
-    ranked = [(rank, name) for names in by_switch.values() for rank, name in enumerate(names)]
+    # The first VM of each switch comes before the second one of any.
+    ranked: list[tuple[int, str]] = []
+    for names in by_switch.values():
+        ranked += enumerate(names)
     return [name for _, name in sorted(ranked)[:MAX_VMS]]
 
 
@@ -100,34 +107,46 @@ def tunnel_traffic(node: Node) -> Iterator[Fault]:
 
 
 def path_mtus(node: Node) -> Iterator[Fault]:
-    vm = max(
-        tunneled_guests(node, 0) if _to_probe(node) else (), key=lambda vm: (vm.sure_mtu, not vm.doubt), default=None
-    )
+    if not _to_probe(node):
+        return
+    vm = max(tunneled_guests(node, above=0), key=lambda vm: (vm.sure_mtu, not vm.doubt), default=None)
     if vm is None or not vm.sure_mtu:
         return
-    small: dict[str, TunnelResult] = {}
+    small_results: dict[str, TunnelResult] = {}
     with suppress(CannotCheck):
-        small = _with_small_packets(node)
-    # The check `MTUs` reports a device of this host that is too narrow.
-    sizes = {
-        row.name: min(vm.sure_mtu, underlay_device(node, row)["mtu"] - overhead(row))
-        for row in tunnels(node)[:MAX_PEERS]
-    }
-    broken = [row for row in tunnels(node) if row.name in small and small[row.name].fault and not row.bfd_status]
-    rows = [row for row in tunnels(node) if row.name in sizes and row not in broken]
-    working = [row for row in rows if row.name in small and small[row.name].works]
-    large: dict[str, TunnelResult] = {}
+        small_results = _with_small_packets(node)
+
+    # The size of the VM's packets for each tunnel. The check `MTUs` reports a device of this host that is too narrow.
+    sizes = {}
+    for row in tunnels(node)[:MAX_PEERS]:
+        local_limit = underlay_device(node, row)["mtu"] - overhead(row)
+        sizes[row.name] = min(vm.sure_mtu, local_limit)
+
+    broken = []
+    to_test = []
+    working = []
+    for row in tunnels(node):
+        result = small_results.get(row.name, TunnelResult())
+        if result.fault and not row.bfd_status:
+            broken.append(remote_of(row))
+        elif row.name in sizes:
+            to_test.append(row)
+            if result.works:
+                working.append(row)
+
+    large_results: dict[str, TunnelResult] = {}
     for size in sorted({sizes[row.name] for row in working}):
-        large |= _probed(node, [row for row in working if sizes[row.name] == size], size)
+        of_this_size = [row for row in working if sizes[row.name] == size]
+        large_results |= _probed(node, of_this_size, size)
     for row in working:
-        if fault := large[row.name].fault:
+        if fault := large_results[row.name].fault:
             yield from_probe(fault, peer=remote_of(row))
-    untested = [row for row in rows if large.get(row.name, TunnelResult()) == TunnelResult()]
+
+    no_result = TunnelResult()
+    untested = [row for row in to_test if large_results.get(row.name, no_result) == no_result]
     yield from _by_pings(node, untested, sizes, vm.doubt)
     if broken:
-        raise CannotCheck(
-            f"{some_of([remote_of(row) for row in broken])}: the tunnel does not even carry small packets"
-        )
+        raise CannotCheck(f"{some_of(broken)}: the tunnel does not even carry small packets")
 
 
 def _by_pings(
@@ -141,17 +160,22 @@ def _by_pings(
     silent = lost_pings(node, dict.fromkeys(suspects, SMALL_PING), unsent)
     # Repeat the large ping, because the first one may only have been late, for example while the peer's MAC address was
     # resolved.
-    narrow = lost_pings(
-        node, {peer: sizes[peer] for peer in suspects if peer not in silent and peer not in unsent}, unsent
-    )
+    to_repeat = {peer: sizes[peer] for peer in suspects if peer not in silent and peer not in unsent}
+    narrow = lost_pings(node, to_repeat, unsent)
+
     if not doubt:
         evidence = "a small ping is answered, and one of that size is not"
-        yield from (from_probe(narrow_path(peer, sizes[peer], evidence), peer=peer) for peer in narrow)
-    absent = {peer: absent_peer(node, peers[peer]) for peer in silent}
-    yield from (from_probe(fault, peer=peer) for peer, fault in absent.items() if fault)
+        for peer in narrow:
+            yield from_probe(narrow_path(peer, sizes[peer], evidence), peer=peer)
+    absences = {peer: absent_peer(node, peers[peer]) for peer in silent}
+    for peer, fault in absences.items():
+        if fault:
+            yield from_probe(fault, peer=peer)
+
     if unsent:
-        raise CannotCheck(f"cannot send pings to {some_of(list(unsent))}: {next(iter(unsent.values()))}")
+        first_error = next(iter(unsent.values()))
+        raise CannotCheck(f"cannot send pings to {some_of(list(unsent))}: {first_error}")
     if narrow and doubt:
         raise CannotCheck(doubt)
-    if unanswered := [peer for peer, fault in absent.items() if fault is None]:
-        raise CannotCheck(f"no reply to pings from {some_of(unanswered)}")
+    if unexplained := [peer for peer, fault in absences.items() if fault is None]:
+        raise CannotCheck(f"no reply to pings from {some_of(unexplained)}")

@@ -38,7 +38,6 @@ from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import ChassisConfig, DatapathIds, HAChassisIds, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds
 
-_BETWEEN_ZONES = ChassisConfig.is_interconn, ChassisConfig.is_remote
 _INTERCONNECT = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-is-interconn=true")
 MAX_PEERS = 16
 """The maximum number of tunnel peers whose routes are looked up, or that are probed."""
@@ -83,19 +82,20 @@ def gateways(node: Node) -> Iterator[Fault]:
     placed_by_cms = {row.datapath for row in remote if PortOptions.requested_chassis(row.options)}
     for row in remote:
         if row.datapath in placed_by_cms and not row.chassis:
-            yield from_catalogue(
-                without_remote_host(Port(row.logical_port, row.options)), "its port binding has no chassis"
-            )
-    unclaimed = _gateways_without_host(node)
-    here = [wanted for wanted in unclaimed if node.is_unregistered and HostIds.system_id(node.settings) in wanted]
-    for wanted, found in sorted(unclaimed.items()):
-        if wanted not in here:
-            fault = without_host(sorted(found, key=lambda gateway: gateway.column.name), wanted, node.all_chassis)
-            yield from_catalogue(
-                fault, "no chassis has the port binding; that also happens if a host's system-id changes"
-            )
+            fault = without_remote_host(Port(row.logical_port, row.options))
+            yield from_catalogue(fault, "its port binding has no chassis")
+
+    wait_for_this_host = False
+    for hosts, unbound in sorted(_gateways_without_host(node).items()):
+        if node.is_unregistered and HostIds.system_id(node.settings) in hosts:
+            wait_for_this_host = True
+            continue
+        unbound.sort(key=lambda gateway: gateway.column.name)
+        evidence = "no chassis has the port binding; that also happens if a host's system-id changes"
+        yield from_catalogue(without_host(unbound, hosts, node.all_chassis), evidence)
+
     yield from _transit_gateways(node, {row.datapath for row in remote} - placed_by_cms)
-    if here:
+    if wait_for_this_host:
         # The checks of the host report the reason.
         raise CannotCheck(UNREGISTERED)
 
@@ -111,22 +111,25 @@ def _gateways_without_host(node: Node) -> dict[tuple[str, ...], list[Gateway]]:
     for row, datapath in _with_datapaths(node, ports):
         router = datapath_of(datapath)
         if record := PortOptions.distributed_port(row.options):
-            wanted = [HAChassisIds.chassis_name(member.external_ids) for member in groups.get(row.ha_chassis_group, ())]
+            members = groups.get(row.ha_chassis_group, ())
+            names = [HAChassisIds.chassis_name(member.external_ids) for member in members]
             column = Row("Logical_Router_Port", record, "gateway_chassis")
         elif host := PortOptions.l3gateway_chassis(row.options):
-            wanted = [host]
+            names = [host]
             record = router.name or router.northbound
             column = Row("Logical_Router", called(router), "options", router.northbound)
+        else:
+            continue
         if record and router.is_router:
-            found.setdefault(tuple(sorted(filter(None, wanted))), {})[column] = Gateway(column, record, bool(row.up))
-    return {wanted: list(some.values()) for wanted, some in found.items()}
+            hosts = tuple(sorted(name for name in names if name))
+            # All ports of a gateway router have the same column, so the router is listed once.
+            found.setdefault(hosts, {})[column] = Gateway(column, record, bool(row.up))
+    return {hosts: list(by_column.values()) for hosts, by_column in found.items()}
 
 
 def _with_datapaths(node: Node, ports: list[sb.PortBinding]) -> list[tuple[sb.PortBinding, sb.DatapathBinding]]:
-    datapaths = {
-        row.uuid: row
-        for row in node.with_uuids(sb.DatapathBinding, "tunnel_key external_ids", (row.datapath for row in ports))
-    }
+    rows = node.with_uuids(sb.DatapathBinding, "tunnel_key external_ids", [port.datapath for port in ports])
+    datapaths = {row.uuid: row for row in rows}
     return [(row, datapaths[row.datapath]) for row in ports if row.datapath in datapaths]
 
 
@@ -137,14 +140,14 @@ def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Fault]:
     `shared` has the datapaths with ovn-ic's remote ports. Those that are transit routers need no gateway.
     """
     datapaths = node.with_uuids(sb.DatapathBinding, "external_ids", shared)
-    sides = node.ports_on(row.uuid for row in datapaths if DatapathIds.logical_router not in row.external_ids)
-    ports = node.bindings("logical_port", filter(None, (PortOptions.peer(side.options) for side in sides)))
-    redirects = node.bindings(
-        "logical_port", filter(None, (PortOptions.chassis_redirect_port(row.options) for row in ports))
-    )
+    switches = [row.uuid for row in datapaths if DatapathIds.logical_router not in row.external_ids]
+    peer_names = [PortOptions.peer(row.options) for row in node.ports_on(switches)]
+    ports = node.bindings("logical_port", filter(None, peer_names))
+    redirect_names = [PortOptions.chassis_redirect_port(row.options) for row in ports]
+    redirects = node.bindings("logical_port", filter(None, redirect_names))
     by_name = {row.logical_port: row for row in redirects}
     groups = _group_members(node, redirects)
-    unannounced = [row for row in node.all_chassis if not any(flag(row.other_config) for flag in _BETWEEN_ZONES)]
+    unannounced = [host for host in node.all_chassis if not _is_known_in_other_zones(host)]
     for row in ports:
         port = row.logical_port
         redirect = PortOptions.chassis_redirect_port(row.options)
@@ -162,6 +165,10 @@ def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Fault]:
                 )
 
 
+def _is_known_in_other_zones(host: Host) -> bool:
+    return ChassisConfig.is_interconn(host.other_config) or ChassisConfig.is_remote(host.other_config)
+
+
 def _group_members(node: Node, ports: list[sb.PortBinding]) -> dict[str | None, list[sb.HAChassis]]:
     """The members of each HA chassis group that these port bindings have."""
     groups = node.with_uuids(sb.HAChassisGroup, "ha_chassis", (row.ha_chassis_group for row in ports))
@@ -174,7 +181,8 @@ def _group_members(node: Node, ports: list[sb.PortBinding]) -> dict[str | None, 
 
 def endpoint(node: Node) -> Iterator[Fault]:
     """Check that the host has its tunnel endpoint and a usable tunnel type, and that BFD is up wherever it runs."""
-    yield from (wrong := list(wrong_endpoints(node)))
+    wrong = list(wrong_endpoints(node))
+    yield from wrong
     yield from tunnel_faults(node, has_wrong_endpoint=bool(wrong))
 
 
@@ -186,7 +194,10 @@ def tunnel_faults(node: Node, *, has_wrong_endpoint: bool) -> Iterator[Fault]:
     yield from _large_keys(node)
     if remote := [row for row in node.all_chassis if ChassisConfig.is_remote(row.other_config)]:
         yield from _not_interconnected(node, remote)
-    yield from list(_wrong_types(node)) or _missing_tunnels(node, Kind.TUNNEL_TYPE)
+    if wrong_types := list(_wrong_types(node)):
+        yield from wrong_types
+    else:
+        yield from _missing_tunnels(node, Kind.TUNNEL_TYPE)
 
 
 def _not_interconnected(node: Node, remote: list[Host]) -> Iterator[Fault]:
@@ -194,7 +205,8 @@ def _not_interconnected(node: Node, remote: list[Host]) -> Iterator[Fault]:
     gateway to them.
     """
     ends = {remote_of(row) for row in node.bridges.get(node.integration_bridge, ()) if row.type in UDP_PORTS}
-    if not ends.isdisjoint(["flow", *(ip for row in remote for ip in row.ips)]):
+    # One flow-based tunnel serves all chassis.
+    if "flow" in ends or any(host.ips & ends for host in remote):
         return
     # Raise `CannotCheck` if this host is unregistered, because it then has neither tunnels nor its settings in the
     # database.
@@ -207,10 +219,10 @@ def _not_interconnected(node: Node, remote: list[Host]) -> Iterator[Fault]:
         )
         yield host_fault(problem, evidence, _INTERCONNECT)
     elif not ChassisConfig.is_interconn(own.other_config):
-        for peer, port in needed_peers(node, remote)[:1]:
-            yield host_fault(
-                problem, f"{port} needs one to {peer.name}, but this host lacks ovn-is-interconn", _INTERCONNECT
-            )
+        if peers := needed_peers(node, remote):
+            first = peers[0]
+            evidence = f"{first.local_port} needs one to {first.host.name}, but this host lacks ovn-is-interconn"
+            yield host_fault(problem, evidence, _INTERCONNECT)
 
 
 def _missing_tunnels(node: Node, kind: Kind) -> Iterator[Fault]:
@@ -248,8 +260,16 @@ def _large_keys(node: Node) -> Iterator[Fault]:
 def _wrong_types(node: Node) -> Iterator[Fault]:
     text = node.settings.get(HostIds.ovn_encap_type, "")
     own = node.configured
-    others = [row.types for row in _hypervisors(node) if row.ips.isdisjoint(own.ips)]
-    usable = sorted(set().union(*others) or {*UDP_PORTS, *(kind for row in node.all_chassis for kind in row.types)})
+    types = set[str]()
+    for host in _hypervisors(node):
+        if host.ips.isdisjoint(own.ips):
+            types.update(host.types)
+    if not types:
+        # There is no other hypervisor, so any known type will do.
+        types.update(UDP_PORTS)
+        for host in node.all_chassis:
+            types.update(host.types)
+    usable = sorted(types)
     if own.types.isdisjoint(usable):
         # One of several types may be needed for a host that is not registered at the moment.
         kept = sorted(own.types & UDP_PORTS.keys()) if "," in text else []
@@ -292,7 +312,7 @@ def _broken_tunnels(node: Node) -> Iterator[Fault]:
     _ = node.switch_version
     own = node.configured
     peers = list(map(remote_of, tunnels(node)))
-    for at, tunnel in enumerate(tunnels(node)):
+    for position, tunnel in enumerate(tunnels(node)):
         # Describe the peer by the tunnel alone, because this fault may also cut the host off from the southbound
         # database.
         peer = own._replace(description="its peer", ips=frozenset([remote_of(tunnel)]))
@@ -301,7 +321,7 @@ def _broken_tunnels(node: Node) -> Iterator[Fault]:
             yield from_catalogue(
                 tunnel_fault(Kind.ADDRESS_FAMILY, peer, own, hosts), f"{tunnel.name} leads to that address"
             )
-        elif at < MAX_PEERS and (reason := _missing_route(node, tunnel)):
+        elif position < MAX_PEERS and (reason := _missing_route(node, tunnel)):
             fix = command(
                 "ip",
                 "route",
@@ -331,29 +351,28 @@ def _gateway_on_standby(tunnel: vswitch.Interface) -> str:
     on_purpose = DIAGNOSTICS[ADMINISTRATIVE]
     if status.get("diagnostic") == on_purpose and status.get("forwarding") == "true":
         return "this gateway"
-    return (
-        f"the gateway {remote_of(tunnel)}"
-        if (status.get("state"), status.get("remote_diagnostic")) == ("init", on_purpose)
-        else ""
-    )
+    if status.get("state") == "init" and status.get("remote_diagnostic") == on_purpose:
+        return f"the gateway {remote_of(tunnel)}"
+    return ""
 
 
 def _missing_route(node: Node, tunnel: vswitch.Interface) -> str:
     """The kernel's error if neither it nor the switch has a route to a tunnel's other end; otherwise empty."""
     error = failure_of(lambda: route_of(node, tunnel))
+    if "Network is unreachable" not in error:
+        return ""
     # The userspace datapath can have routes of its own.
-    return (
-        error
-        if "Network is unreachable" in error and not node.reply("ovs-vswitchd", "ovs/route/lookup", remote_of(tunnel))
-        else ""
-    )
+    if node.reply("ovs-vswitchd", "ovs/route/lookup", remote_of(tunnel)):
+        return ""
+    return error
 
 
 def _blocked(node: Node, tunnel: vswitch.Interface) -> Fault:
     """The finding for a tunnel on which BFD is down."""
-    firewalls = (firewall_fault(node, tunnel, THIS_HOST, is_outgoing=is_outgoing) for is_outgoing in (True, False))
-    fault = next(filter(None, firewalls), None) or silent(
-        node, tunnel, f"BFD is {tunnel.bfd_status['state']} on {tunnel.name}"
+    fault = (
+        firewall_fault(node, tunnel, THIS_HOST, is_outgoing=True)
+        or firewall_fault(node, tunnel, THIS_HOST, is_outgoing=False)
+        or silent(node, tunnel, f"BFD is {tunnel.bfd_status['state']} on {tunnel.name}")
     )
     return from_probe(fault, peer=remote_of(tunnel))
 
