@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from ipaddress import ip_address
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -99,18 +101,21 @@ def test_datagram_is_delivered_to_the_matching_tunnel_port(
     assert sent == ([Transmit("p1", FRAME)] if taken else [])
 
 
+@pytest.mark.parametrize("prefix", ["192.0.2.", "2001:db8::"])
 @pytest.mark.parametrize("actions", ["normal", "output:{back}", "ct(table=1)"])
-def test_frame_is_not_tunneled_to_the_address_on_which_it_arrived(actions):
+def test_frame_is_not_tunneled_to_the_address_on_which_it_arrived(actions, prefix):
     """It would come back, and loop for ever. The megaflow must not cover the host's other addresses."""
-    board = make_board(("t", "geneve", {"remote_ip": "192.0.2.2"}), ("back", "geneve", {"remote_ip": "192.0.2.1"}))
+    looping, sender, other = (ip_address(f"{prefix}{number}") for number in (1, 2, 9))
+    board = make_board(("t", "geneve", {"remote_ip": str(sender)}), ("back", "geneve", {"remote_ip": str(looping)}))
     numbers = board.numbers()
     board.add(f"ip,actions={actions.format(**numbers)}", f"table=1,actions=output:{numbers['back']}")
 
     def copies_after_arrival_at(local):
-        board.switch.receive(None, Datagram(0xC0000202, local, 4, 6081, encode_geneve(0, [], FRAME)), 0.0)
+        datagram = Datagram(int(sender), int(local), sender.version, 6081, encode_geneve(0, [], FRAME))
+        board.switch.receive(None, datagram, 0.0)
         return len([effect for effect in board.switch.take() if not isinstance(effect, Transmit)])
 
-    assert [copies_after_arrival_at(local) for local in (0xC0000209, 0xC0000201, 0xC0000209)] == [1, 0, 1]
+    assert [copies_after_arrival_at(local) for local in (other, looping, other)] == [1, 0, 1]
 
 
 NOT_CAPABLE, CAPABLE_1, CAPABLE_0, CONGESTED = range(4)
