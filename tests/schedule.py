@@ -58,15 +58,31 @@ def left_out_of_samples(items):
     return left_out
 
 
+def essential_cases(items):
+    """The ids of the cases that their marker `essential` selects: all, or the first of every `step` of a function."""
+    cases_seen = Counter()
+    selected = set()
+    for item in items:
+        marker = item.get_closest_marker("essential")
+        if marker is None:
+            continue
+        function = function_of(item.nodeid)
+        if cases_seen[function] % marker.kwargs.get("step", 1) == 0:
+            selected.add(item.nodeid)
+        cases_seen[function] += 1
+    return selected
+
+
 def add_markers(items, cache):
     """Add the markers `long`, `quick` and `compiled`, by which the targets of the Makefile select their tests."""
     not_quick = set(cache.get(NOT_QUICK, []))
     left_out = left_out_of_samples(items)
+    essential = essential_cases(items)
     repeated = Counter()
     for item in items:
         function = function_of(item.nodeid)
         is_long = bool(item.get_closest_marker("long"))
-        is_essential = bool(item.get_closest_marker("essential"))
+        is_essential = item.nodeid in essential
         if item.nodeid in left_out:
             is_long = True
             is_essential = False

@@ -60,6 +60,13 @@ def test_ci_runs_the_essential_tests_and_those_that_are_only_too_slow_for_make_t
     assert [item.nodeid for item in items if "compiled" in item.markers] == ["essential", "ci_only", "sampled[0]"]
 
 
+def test_ci_runs_a_fixed_sample_of_each_function_that_is_essential_with_a_step():
+    markers = pytest.mark.long, pytest.mark.essential(step=3)
+    items = [Item(f"{function}[{case}]", *markers) for function in "ab" for case in range(4)]
+    schedule.add_markers(items, Cache())
+    assert [item.nodeid for item in items if "compiled" in item.markers] == ["a[0]", "a[3]", "b[0]", "b[3]"]
+
+
 def test_parts_of_the_long_tests_cover_each_file_once_and_take_about_the_same_time():
     test_ids = [f"file{file}::test[{case}]" for file in range(100) for case in range(file)]
     parts = durations.divide(test_ids, {"file99": 6.0, "file98": 0.1})

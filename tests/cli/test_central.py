@@ -34,6 +34,7 @@ def flows(place: Place) -> int:
     return len(place.run("ovn-sbctl", "--bare", "--columns=_uuid", "list", "Logical_Flow").stdout.split())
 
 
+@pytest.mark.essential
 def test_wait_sb_returns_after_the_change_is_compiled(place: Place) -> None:
     start(place)
     done = place.run("ovn-nbctl", "--wait=sb", "ls-add", "sw0", "--", "lsp-add", "sw0", "p0")

@@ -61,6 +61,7 @@ def switches(place: Place) -> list[str]:
     )
 
 
+@pytest.mark.essential
 def test_only_one_of_several_ovn_ic_instances_is_active(place: Place) -> None:
     start(place, "first")
     add_switch(place, "a")

@@ -234,6 +234,7 @@ TABLES = [
 ]
 
 
+@pytest.mark.essential(step=12)
 @pytest.mark.parametrize(("module", "table"), TABLES, ids=lambda value: getattr(value, "__table__", ""))
 def test_invalid_column_value_affects_only_its_own_row(module, table, host):
     """`PYOVN_SEEDS` multiplies the number of attempts.

@@ -28,6 +28,7 @@ def checked(vip="10.0.9.9:80", mapping="vm3:10.0.1.250", holder="ls-lb-add web")
     return lab
 
 
+@pytest.mark.essential(step=2)
 @pytest.mark.parametrize(
     ("mistake", "words"),
     [

@@ -24,6 +24,7 @@ def why(lab, question):
     return json.loads(lab.sh("node1", f"pyovn why --json --no-preview {question}").out)
 
 
+@pytest.mark.essential
 def test_fix_for_a_waiting_migration_requests_both_hosts():
     lab = lab_with(MIGRATION)
     (fault,) = faults(lab, "node1")

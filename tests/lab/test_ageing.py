@@ -31,6 +31,7 @@ def renewed(net):
     return int(net.must("node1", "ovn-sbctl --bare --columns=timestamp find MAC_Binding ip=192.0.2.1"))
 
 
+@pytest.mark.essential
 def test_idle_mac_bindings_expire_and_used_ones_stay():
     net = provider_network()
     net.must("node1", f"ovn-nbctl --wait=hv set logical_router r1 options:mac_binding_age_threshold={AGE_S}")
@@ -87,6 +88,7 @@ def test_mac_binding_of_a_next_hop_stays_while_a_vm_uses_it(host):
     assert len(rows) == 1
 
 
+@pytest.mark.essential
 def test_idle_fdb_entries_expire_and_used_ones_stay():
     net = provider_network()
     net.must("node1", f"ovn-nbctl set logical_switch net other_config:fdb_age_threshold={AGE_S}")

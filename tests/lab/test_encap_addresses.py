@@ -62,6 +62,7 @@ def network() -> tuple[Network, list[tuple[str, str]]]:
     return net, ways
 
 
+@pytest.mark.essential
 def test_each_interface_uses_its_own_encap_ip() -> None:
     net, ways = network()
     for sender in (11, 12):

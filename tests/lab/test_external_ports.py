@@ -38,6 +38,7 @@ def net():
     return net
 
 
+@pytest.mark.essential(step=2)
 @pytest.mark.parametrize("number", [1, 2])
 def test_external_port_and_guest_can_connect_to_each_other_by_tcp(net, number):
     metal = net.machines["out"].devices.find("eth0")

@@ -33,6 +33,7 @@ def states(net: Network) -> dict[str, str]:
     return dict(zip(words[::2], words[1::2], strict=True))
 
 
+@pytest.mark.essential
 def test_backends_that_do_not_answer_get_no_connections() -> None:
     net = two_hosts()
     net.must("node1", "ovn-nbctl lb-add lb0 10.9.9.9:80 10.0.0.1:80,10.0.0.2:80")
@@ -71,6 +72,7 @@ def test_backend_goes_offline_when_the_chassis_of_its_dead_host_is_deleted() -> 
     assert states(net) == {"10.0.0.2": "online"}
 
 
+@pytest.mark.essential
 def test_bfd_route_is_used_only_while_its_next_hop_answers() -> None:
     """The next hops are ports of gateway routers, so that ovn-controller runs both ends of each BFD session."""
     net = two_hosts()
@@ -117,6 +119,7 @@ def test_route_ignores_a_bfd_session_with_another_next_hop() -> None:
     assert answers(net, "node2", "198.51.100.1") == 3
 
 
+@pytest.mark.essential
 def test_vms_receive_periodic_router_advertisements() -> None:
     net = two_hosts()
     net.must("node1", "ovn-nbctl lrp-del r0-net0 -- lrp-add r0 r0-net0 02:00:00:00:00:fe 10.0.0.254/24 fd00::1/64")

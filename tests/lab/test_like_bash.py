@@ -154,6 +154,7 @@ ovs-ctl --delete-bridges start
 """.strip().splitlines()
 
 
+@pytest.mark.essential(step=5)
 @pytest.mark.skipif(not shutil.which("bash"), reason="needs bash")
 @pytest.mark.parametrize("line", ALIKE)
 def test_output_equals_that_of_bash(line, tmp_path):

@@ -77,6 +77,7 @@ def speak(net: Network, node: str, device: str, kind: str = "rarp") -> None:
     net.nodes[node].inject(device, ethernet.build(frame))
 
 
+@pytest.mark.essential(step=2)
 @pytest.mark.parametrize("physical", [False, True], ids=["overlay", "provider"])
 @pytest.mark.parametrize("strategy", ["rarp", "garp"])
 def test_vm_migration_loses_no_packet(strategy: str, physical: bool) -> None:

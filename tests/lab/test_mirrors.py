@@ -43,6 +43,7 @@ def watch(net: Network, node: str, device: str) -> Counter[int]:
     return counts
 
 
+@pytest.mark.essential(step=3)
 @pytest.mark.parametrize("which", FILTERS)
 def test_mirror_copies_to_another_logical_port(which: str) -> None:
     net = network()
@@ -68,6 +69,7 @@ def test_mirror_copies_to_a_host_interface(which: str) -> None:
     assert not copies
 
 
+@pytest.mark.essential(step=2)
 @pytest.mark.parametrize("kind", ["gre", "erspan"])
 def test_mirror_copies_through_a_tunnel(kind: str) -> None:
     net = network()

@@ -66,6 +66,7 @@ def prefix(net, port):
     return net.must("node1", f"ovn-nbctl --bare --columns=ipv6_prefix list Logical_Router_Port {port}").strip()
 
 
+@pytest.mark.essential(step=2)
 @pytest.mark.parametrize("gateway", ["port", "router"])
 def test_router_ports_get_delegated_prefixes_and_renew_them(gateway):
     net = provider_network()

@@ -63,6 +63,7 @@ def test_copy_that_starts_on_demand_behaves_like_one_that_has_started(copies, se
     assert on_demand == started
 
 
+@pytest.mark.essential(step=5)
 @pytest.mark.parametrize(
     "lines",
     [

@@ -29,6 +29,7 @@ def two_machines() -> Network:
     return net
 
 
+@pytest.mark.essential
 def test_acl_with_log_enabled_logs_each_matching_packet(caplog: pytest.LogCaptureFixture) -> None:
     net = two_machines()
     match = "'outport == \"p2\" && icmp4'"
@@ -77,6 +78,7 @@ def test_postponed_claim_of_a_virtual_port_is_retried_if_the_vm_still_has_the_ad
     assert net.must("node1", "ovn-sbctl get Port_Binding vip virtual_parent") == f"{parent}\n"
 
 
+@pytest.mark.essential
 def test_virtual_port_follows_the_vm_that_announces_its_address() -> None:
     net = with_virtual_port()
 
@@ -103,6 +105,7 @@ def test_load_balancer_without_backends_creates_an_event() -> None:
     assert 'vip="10.9.9.9:80"' in events and events.count("event_type") == 1
 
 
+@pytest.mark.essential
 def test_template_load_balancer_uses_the_variables_of_each_chassis() -> None:
     net = two_machines()
     for number in (1, 2):

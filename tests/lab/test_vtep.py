@@ -9,6 +9,7 @@ from pyovn.lab.network import Network
 MACS = {"vm1": "02:00:00:00:00:01", "vm2": "02:00:00:00:00:02", "server": "02:00:00:00:00:09"}
 
 
+@pytest.mark.essential
 @pytest.mark.long
 def test_vms_and_a_server_behind_a_vtep_gateway_reach_each_other() -> None:
     net = Network()

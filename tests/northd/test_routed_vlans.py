@@ -33,6 +33,7 @@ def connects(net: Network) -> bool:
     return answers(net, "vm1", "192.0.2.1")[0] == "out"
 
 
+@pytest.mark.essential(step=2)
 @pytest.mark.parametrize("way", ["bridged", "overlay"])
 def test_vlan_switch_that_drops_load_balancer_replies_is_reported_with_a_working_fix(way):
     net = balanced_vlan(f"lrp-set-redirect-type r1-up {way}")

@@ -56,6 +56,7 @@ def test_invitation_server_writes_to_a_new_log_after_a_rotation(central, tmp_pat
     eventually(lambda: "after has received its certificate" in log.read_text())
 
 
+@pytest.mark.essential
 def test_invited_host_gets_a_certificate_once_and_rbac_restricts_its_writes(central, tmp_path):
     token = central.invite("host1")
     remote, (key, certificate, authority) = redeem(token, tmp_path)

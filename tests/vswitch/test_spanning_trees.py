@@ -67,6 +67,7 @@ def test_rstp_makes_no_loop_while_a_lost_root_ages_out(seed):
     history("rstp", seed)
 
 
+@pytest.mark.essential
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_ring_is_loop_free_and_reconverges_after_a_link_failure(protocol):
     fabric = ring(protocol)

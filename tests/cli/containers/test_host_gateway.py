@@ -11,6 +11,7 @@ from tests.cli.containers.hosts import Faulty, Killed, addresses, cni, is_change
 pytestmark = pytest.mark.long
 
 
+@pytest.mark.essential
 def test_each_host_is_the_gateway_of_its_containers():
     one, two = network(2)
     first = cni(one, "ADD", hostGateway=True, routes=[{"dst": "10.0.0.0/8"}])

@@ -29,6 +29,7 @@ def reclaim(tmp_path, capsys):
     return run
 
 
+@pytest.mark.essential
 def test_add_reuses_the_address_of_a_container_whose_del_failed(host):
     cni(host, "ADD", "a", FIXED, domain="internal")
     assert cni(host, "DEL", "a", northbound="tcp:127.0.0.1:1")["code"] == 11

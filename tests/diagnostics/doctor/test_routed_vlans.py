@@ -103,6 +103,7 @@ def shared():
     return cache(lambda name: cloud(*CLOUDS[name][0], on_vlans=CLOUDS[name][1]))
 
 
+@pytest.mark.essential(step=4)
 @pytest.mark.parametrize("name", CLOUDS)
 def test_vlan_that_an_uplink_excludes_is_reported_if_packets_are_lost(shared, name):
     lab = shared(name)
@@ -157,6 +158,7 @@ def test_missing_uplink_is_a_fault_if_the_host_only_routes_to_its_network():
         assert works(lab) == (faults(lab, host) == []) == (host == "node4")
 
 
+@pytest.mark.essential
 def test_bridged_redirect_needs_a_mapping_of_the_gateways_network():
     lab = cloud(BRIDGED, on_vlans=[])
     lab.must("node2", "ovs-vsctl remove open . external_ids ovn-bridge-mappings")

@@ -16,6 +16,7 @@ from tests.waiting import PATIENCE_S
 pytestmark = pytest.mark.long
 
 
+@pytest.mark.essential
 def test_map_shows_changes_made_at_the_lab_prompt_and_ends_with_the_lab():
     command = [Path(sys.executable).parent / "pyovn", "lab", "--json"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as lab:

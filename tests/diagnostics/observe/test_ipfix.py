@@ -61,6 +61,7 @@ def decoded(frames, tmp_path, *fields):
     ]
 
 
+@pytest.mark.essential
 def test_records_have_the_acl_observation_point_and_the_packet_fields(tmp_path):
     net = sampling(settings="cache_active_timeout=5 cache_max_flows=100")
     vm1 = net.vms["vm1"]

@@ -128,6 +128,7 @@ DROPS = {
 }
 
 
+@pytest.mark.essential(step=3)
 @pytest.mark.parametrize("kind", DROPS)
 def test_drop_is_reported_with_its_cause(net, kind):
     commands, packet, to, expected = DROPS[kind]
@@ -178,6 +179,7 @@ def test_drop_caused_by_a_conntrack_zone_limit_is_reported(net):
     assert len(lines) == 2
 
 
+@pytest.mark.essential
 def test_each_host_reports_a_connection_once_with_its_backend(net):
     vm1, vm2, db1 = (net.vms[name] for name in ("vm1", "vm2", "db1"))
     net.load_balancer("web", "10.96.0.1", 80, db1)

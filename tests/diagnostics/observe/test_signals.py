@@ -72,6 +72,7 @@ def ending(process):
     return process.returncode, [line for line in errors.splitlines() if not line.startswith("watching")]
 
 
+@pytest.mark.essential(step=4)
 @SIGNALS
 @pytest.mark.parametrize("polls", [0, 1])
 def test_observe_finishes_its_clean_up_despite_a_second_signal(start, switch, number, polls):

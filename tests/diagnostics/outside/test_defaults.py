@@ -14,6 +14,7 @@ from tests.diagnostics.reach.clouds import bring_up, plan_cloud
 from tests.diagnostics.reach.networks import read
 
 
+@pytest.mark.essential(step=8)
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(8))
 def test_defaults_give_the_same_table_when_they_are_passed_back(seed):

@@ -9,6 +9,7 @@ from tests.histories.seeds import seeds
 pytestmark = pytest.mark.long
 
 
+@pytest.mark.essential(step=5)
 @pytest.mark.parametrize("seed", seeds(5))
 def test_reachability_verdicts_agree_with_real_packets_in_random_networks(seed):
     results, wrong, _ = ask(seed, 60)

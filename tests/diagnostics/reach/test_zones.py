@@ -6,6 +6,7 @@ from tests.diagnostics.reach.zones import ask
 from tests.histories.seeds import seeds
 
 
+@pytest.mark.essential(step=2)
 @pytest.mark.long
 @pytest.mark.parametrize("seed", seeds(2))
 def test_answers_of_all_zones_together_agree_with_real_packets(seed):

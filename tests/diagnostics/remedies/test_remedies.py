@@ -32,6 +32,7 @@ def test_every_place_that_builds_a_fix_has_a_case_or_a_reason():
     ]
 
 
+@pytest.mark.essential(step=11)
 @pytest.mark.long
 @pytest.mark.parametrize("name", CASES)
 def test_fix_removes_its_fault_and_changes_nothing_else(name):

@@ -156,6 +156,7 @@ def assert_none_has_fallen(before, after):
     assert {key: value for key, value in by_identity(after).items() if value < earlier.get(key, 0)} == {}
 
 
+@pytest.mark.essential(step=4)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_sums_are_exact_if_each_change_follows_a_scrape(seed):
     with ExitStack() as stack:

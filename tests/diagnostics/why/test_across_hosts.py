@@ -47,6 +47,7 @@ def verdicts(lab, source, address, port=80):
     return connects, *({0: True, 1: False}[lab.sh("node1", line).status] for line in lines)
 
 
+@pytest.mark.essential
 def test_acl_behind_a_floating_ip_on_another_host_is_applied(lab):
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
     assert verdicts(lab, "a", "172.16.0.22") == (True, True, True)
@@ -107,6 +108,7 @@ def test_verdict_is_unknown_for_a_feature_that_the_twin_lacks_too(lab):
     assert_unclear(lab, "a c tcp/80", "a migrating VM")
 
 
+@pytest.mark.essential
 def test_answer_for_a_forwarding_group_depends_on_the_address_in_the_vm(lab):
     change(lab, "fwd-group-add group red 10.0.1.9 02:00:00:00:00:09 c")
     answer = lab.must("node1", "pyovn why a 10.0.1.9 tcp/80")

@@ -71,6 +71,7 @@ def is_foreseen(arrival, packet) -> bool:
     return False
 
 
+@pytest.mark.essential
 @pytest.mark.parametrize("seed", SEEDS)
 def test_never_expectation_agrees_with_spoofed_frames_and_its_counterexamples_are_delivered(seed, record_property):
     site = Site(seed)

@@ -83,6 +83,7 @@ CASES = {
 }
 
 
+@pytest.mark.essential(step=3)
 @pytest.mark.parametrize(("mistake", "question", "words"), CASES.values(), ids=CASES)
 def test_tested_fix_restores_the_traffic(mistake, question, words):
     lab = lab_with(mistake)
@@ -107,6 +108,7 @@ DELETIONS = {
 }
 
 
+@pytest.mark.essential(step=9)
 @pytest.mark.parametrize(("mistake", "question", "name"), DELETIONS.values(), ids=DELETIONS)
 def test_deleted_row_comes_from_the_log_and_is_not_guessed(mistake, question, name):
     lab = lab_with(mistake)
