@@ -30,7 +30,8 @@ LAYERS = (
     ("diagnostics.engine.trace", "diagnostics.engine.reach"),
     ("diagnostics.engine.twin", "diagnostics.engine.comparison"),
     ("diagnostics.engine.undecided",), ("diagnostics.engine.explain",),
-    ("diagnostics.tools.picture", "diagnostics.tools.traffic"), ("diagnostics.tools.policy", "diagnostics.tools.probe"),
+    ("diagnostics.tools.picture", "diagnostics.tools.traffic", "diagnostics.tools.web"),
+    ("diagnostics.tools.policy", "diagnostics.tools.probe"),
     ("diagnostics.tools.repair",), ("diagnostics.tools.across_zones",), ("diagnostics.tools.problems",),
     ("diagnostics.tools.map", "diagnostics.tools.observe", "diagnostics.tools.doctor", "diagnostics.tools.history"),
     ("cli", "diagnostics.tools.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"),
@@ -110,7 +111,7 @@ READERS_OF_ADDRESSES = (
 ADDRESSES_FROM_ELSEWHERE = (
     "controller/kernel/",  # netlink messages
     "diagnostics/tools/doctor/firewall.py",  # the rules of iptables and nftables
-    "diagnostics/tools/map/server.py",  # the Host header of HTTP
+    "diagnostics/tools/web/server.py",  # the Host header of HTTP
 )
 LAX_PARSERS = {"ipaddress", "ipaddress.ip_address", "ipaddress.ip_interface", "ipaddress.ip_network"}
 VAGUE_NAMES = {"utils", "util", "helpers", "helper", "common", "base", "manager", "misc"}

@@ -118,6 +118,8 @@ MOVED = {
         for (top, folder), names in _INTO_FOLDERS.items()
         for name in names.split()
     },
+    "pyovn.diagnostics.tools.map.http": "pyovn.diagnostics.tools.web.http",
+    "pyovn.diagnostics.tools.map.server": "pyovn.diagnostics.tools.web.server",
     "pyovn.cli.row_changes": "pyovn.diagnostics.model.database.row_changes",
     "pyovn.cli.why.history_undo": "pyovn.diagnostics.tools.history.undo_fix",
     "pyovn.cli.why.remedy": "pyovn.diagnostics.tools.repair.trial",

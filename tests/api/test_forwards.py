@@ -185,6 +185,7 @@ def test_modules_of_the_diagnostics_keep_their_old_names(package):
         "why.gate": "tools.policy.gate",
         "reach.network": "model.network.view",
         "doctor.node": "tools.doctor.node",
+        "map.server": "tools.web.server",
     }.items():
         assert import_module(f"{package}.{old}") is import_module(f"pyovn.diagnostics.{new}")
 

@@ -9,4 +9,5 @@
 - `observe/` reports ovs-vswitchd's drops and new connections in terms of the logical network.
 - `traffic/` counts the packets of a host's ports, floating IPs, load balancers and ACLs.
 - `doctor/` checks a host or central node, and `monitoring/` exports its metrics.
+- `web/` has the HTTP server and the format of metrics, which `map/` and `monitoring/` share.
 """

@@ -10,7 +10,7 @@ from pyovn.cli.traffic import read_tables
 from pyovn.cli.traffic_session import TrafficSession
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
-from pyovn.diagnostics.tools.map.metrics import exposition
+from pyovn.diagnostics.tools.web.prometheus import exposition
 from pyovn.diagnostics.tools.monitoring.traffic import traffic_metrics
 from pyovn.diagnostics.tools.traffic.attribution import Attribution
 from pyovn.diagnostics.tools.traffic.meter import Meter

@@ -8,7 +8,7 @@ import pytest
 from pyovn.cli.traffic_session import TrafficSession
 from pyovn.command_io.bounded_switch import open_switch
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
-from pyovn.diagnostics.tools.map.metrics import exposition
+from pyovn.diagnostics.tools.web.prometheus import exposition
 from pyovn.diagnostics.tools.monitoring.traffic import FAMILIES, MAX_SERIES, traffic_metrics
 from pyovn.diagnostics.tools.traffic.series import Amount, Count, Entry, Kind
 from pyovn.lab import load

@@ -22,7 +22,9 @@ from pyovn.diagnostics.tools.doctor.tls_files import certificate_files
 from pyovn.diagnostics.tools.doctor.tunnel_faults import remote_of
 from pyovn.diagnostics.tools.doctor.tunnels import wrong_endpoints
 from pyovn.diagnostics.tools.doctor.yielding import read_state, settings_in_use
-from pyovn.diagnostics.tools.map.metrics import (
+from pyovn.diagnostics.tools.monitoring.traffic import traffic_metrics
+from pyovn.diagnostics.tools.traffic.series import Entry
+from pyovn.diagnostics.tools.web.prometheus import (
     Metric,
     Samples,
     configuration_numbers,
@@ -31,8 +33,6 @@ from pyovn.diagnostics.tools.map.metrics import (
     host_progress,
     traffic,
 )
-from pyovn.diagnostics.tools.monitoring.traffic import traffic_metrics
-from pyovn.diagnostics.tools.traffic.series import Entry
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import SwitchSettings
@@ -328,7 +328,7 @@ def conntrack_zones(node: Node) -> Iterator[Metric]:
 def interfaces(node: Node) -> Iterator[Metric]:
     """The traffic counters of the local Open vSwitch interfaces."""
     rows = node.rows(vswitch.Interface, "name external_ids statistics")
-    return traffic({row.name: (row.external_ids, row.statistics) for row in rows})
+    return traffic(rows)
 
 
 def progress(node: Node) -> Iterator[Metric]:
@@ -337,11 +337,11 @@ def progress(node: Node) -> Iterator[Metric]:
     Hosts are omitted if their reports are disabled.
     """
     for row in node.rows(nb.NBGlobal, "nb_cfg sb_cfg hv_cfg"):
-        yield configuration_numbers(row.nb_cfg, row.sb_cfg, row.hv_cfg)
+        yield configuration_numbers(row)
     if all(GlobalOptions.enable_chassis_nb_cfg_update(row.options) for row in node.rows(sb.SBGlobal, "options")):
         local = {row.name for row in node.rows(sb.Chassis, "name other_config") if "is-remote" not in row.other_config}
         rows = node.rows(sb.ChassisPrivate, "name nb_cfg nb_cfg_timestamp")
-        yield from host_progress({row.name: (row.nb_cfg, row.nb_cfg_timestamp) for row in rows if row.name in local})
+        yield from host_progress(row for row in rows if row.name in local)
 
 
 def _traffic_collector(read_traffic: ReadTraffic) -> Collector:

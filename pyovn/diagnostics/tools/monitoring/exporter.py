@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from pyovn.core.management import Later
-from pyovn.diagnostics.tools.map.http import Request, Response
-from pyovn.diagnostics.tools.map.metrics import CONTENT_TYPE
-from pyovn.diagnostics.tools.map.server import NOT_FOUND, Server
+from pyovn.diagnostics.tools.web.http import Request, Response
+from pyovn.diagnostics.tools.web.prometheus import CONTENT_TYPE
+from pyovn.diagnostics.tools.web.server import NOT_FOUND, Server
 
 
 class Exporter(Server):

@@ -13,7 +13,7 @@ from ipaddress import ip_address
 from typing import Any
 
 from pyovn.core.machine import NEVER, Close, Closed, Opened
-from pyovn.diagnostics.tools.map.http import BadRequest, Connection, Request, Response
+from pyovn.diagnostics.tools.web.http import BadRequest, Connection, Request, Response
 
 FIELDS = {
     "Content-Security-Policy": (
