@@ -141,7 +141,7 @@ class Configuration:
 def _switch_port(port: nb.LogicalSwitchPort) -> Rule:
     kind = port_type(port.type)
     peer = SwitchPortOptions.router_port(port.options) if port.type == "router" else ""
-    tag = port.tag_request or port.tag if kind == "localnet" else None
+    tag = (port.tag_request or port.tag) if kind == "localnet" else None
     key = (
         port.name,
         kind,

@@ -1,4 +1,20 @@
-"""The form in which northbound rows and southbound flows are compared."""
+"""The form in which northbound rows and southbound flows are compared.
+
+The row of `acl-add web to-lport 10 tcp drop` and its flow, which has the priority 1010 and the match
+`reg0[9] == 1 && (tcp)`, both become a `Rule` with the key `(LS_OUT_ACL_EVAL, 10, 0, "tcp", "drop")`. A key that only
+one database gives is a difference.
+
+| Table | Keys |
+| --- | --- |
+| Logical_Switch_Port | name, type, addresses, parent, tag, peer, options; or `SECURITY` or `disabled`, and name |
+| Port_Group | group, member |
+| ACL | stage, priority, tier, match, verdict; or `stateful` |
+| Logical_Router_Port | name, MAC address, networks, chassis; or `enabled` or `gateway`, and name |
+| Logical_Router_Static_Route | `src` or `dst`, prefix, whether it is in a route table, next hop |
+| Logical_Router_Policy | priority, match, action or next hop |
+| NAT | `snat` or `dnat`, external address, internal address, conditions; or `EXEMPTED`, address, set |
+| Load_Balancer | VIP, protocol, port, backend address, backend port |
+"""
 
 from __future__ import annotations
 

@@ -18,26 +18,44 @@ KEPT = 1 << 15
 """The maximum number of entries in each cache that is keyed by the text of a match or of actions."""
 
 
+_MAX_PARENTHESES = 100
+"""Bounds the recursion."""
+
+
 def conjuncts(match: str) -> list[str]:
-    """The operands of a match's top-level `&&`, including those of conjunctions in parentheses."""
+    """The operands of a match's top-level `&&`, including those of conjunctions in parentheses.
+
+    `ip4 && (tcp && tcp.dst == 80) && (a || b)` gives `ip4`, `tcp`, `tcp.dst == 80` and `(a || b)`.
+    """
     if "&&" not in match or _FLAT.fullmatch(match):
         return list(map(str.strip, match.split("&&")))
     text = match.strip()
     depth = 0
     start = 0
-    closed = 0
+    first_group_end = 0
     parts = []
-    for token in _STRUCTURE.finditer(text):
-        depth += (token[0] == "(") - (token[0] == ")")
-        if token[0][0] == "/" or depth < 0 or (token[0] == "||" and not depth):
+    for found in _STRUCTURE.finditer(text):
+        token = found[0]
+        if token == "(":
+            depth += 1
+        elif token == ")":
+            depth -= 1
+        is_comment = token[0] == "/"
+        if is_comment or depth < 0 or (token == "||" and depth == 0):
             return [text]
-        if token[0] == "&&" and not depth:
-            parts.append(text[start : token.start()])
-            start = token.end()
-        closed = closed or (0 if depth else token.end())
+        if token == "&&" and depth == 0:
+            parts.append(text[start : found.start()])
+            start = found.end()
+        if depth == 0 and not first_group_end:
+            first_group_end = found.end()
+
     if parts:
-        return [operand for part in (*parts, text[start:]) for operand in conjuncts(part)]
-    return conjuncts(text[1:-1]) if text.startswith("(") and closed == len(text) and text.count("(") < 100 else [text]
+        parts.append(text[start:])
+        return [operand for part in parts for operand in conjuncts(part)]
+    is_in_parentheses = text.startswith("(") and first_group_end == len(text)
+    if is_in_parentheses and text.count("(") < _MAX_PARENTHESES:
+        return conjuncts(text[1:-1])
+    return [text]
 
 
 @lru_cache(maxsize=KEPT)
@@ -45,9 +63,10 @@ def port_group_of(match: str) -> tuple[int, str] | None:
     """If a match requires `inport` or `outport` to be in a port group: the index of that packet field, and the group's
     name.
     """
-    found = (
-        next(filter(None, map(_IN_GROUP.fullmatch, conjuncts(match))), None)
-        if "@" in match and "^" not in match
-        else None
-    )
-    return found and (INPORT if found[1] == "in" else OUTPORT, found[2])
+    if "@" not in match or "^" in match:
+        return None
+    for part in conjuncts(match):
+        if found := _IN_GROUP.fullmatch(part):
+            side, group = found.groups()
+            return INPORT if side == "in" else OUTPORT, group
+    return None

@@ -34,10 +34,17 @@ CT_SLOTS = (slot.CT_STATE, slot.CT_ZONE, slot.CT_MARK, slot.CT_LABEL, *ORIGINAL)
 """The indexes of the fields that `ct_clear` resets."""
 
 
-Zone: TypeAlias = tuple[str, Bits, Bits]
-"""A conntrack zone: datapath, chassis, and either a port number or a negative number for the datapath's DNAT or SNAT
-zone.
-"""
+class Zone(NamedTuple):
+    """A conntrack zone."""
+
+    datapath: str
+    host: Bits
+    owner: Bits
+    """The number of a switch's port, or else `DNAT_OWNER` or `SNAT_OWNER`."""
+
+
+DNAT_OWNER = -2
+SNAT_OWNER = -1
 
 
 class CommittedConnection(NamedTuple):
@@ -59,13 +66,23 @@ class CommittedConnection(NamedTuple):
 
         Linux then treats the TCP client's ACK as invalid.
         """
-        is_of_port = not isinstance(self.zone[2], int) or self.zone[2] > 0
+        is_of_port = not isinstance(self.zone.owner, int) or self.zone.owner > 0
         return is_of_port and not self.is_answered and self.answer == turned(self.sent)
 
 
 def ends_of(fields: Sequence[Bits]) -> Ends:
     """The connection tuple of a packet."""
     return tuple([fields[at] for at in _SLOTS])
+
+
+def source_of(ends: Ends) -> Ends:
+    """The source addresses and the source port of a connection tuple."""
+    return ends[1::2]
+
+
+def destination_of(ends: Ends) -> Ends:
+    """The destination addresses and the destination port of a connection tuple."""
+    return ends[2::2]
 
 
 def turned(ends: Ends) -> Ends:

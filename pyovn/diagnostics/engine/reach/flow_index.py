@@ -1,6 +1,15 @@
 """An index of one table's flows by the address or port that they require.
 
-Flows that the index excludes are never parsed.
+A table may have a flow for each of thousands of VMs. Parsing them all is slow, so regular expressions take a key from
+the text of each match, and a packet is tested only against the flows that are filed under its own values:
+
+| Match | Keys |
+| --- | --- |
+| `eth.dst == 02:00:00:00:00:01` | `eth.dst`, exactly 02:00:00:00:00:01 |
+| `ip4 && ip4.dst == {10.0.0.0/24, 10.0.1.0/24}` | `ip4.dst`, 10.0.0.0 and 10.0.1.0 under the mask of /24 |
+| `ip4.dst == 10.0.0.2 || arp` | None, so every packet is tested against the flow |
+
+The index only saves time. A match that the expressions do not understand gets no key.
 """
 
 from __future__ import annotations
@@ -9,6 +18,7 @@ import re
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
+from typing import NamedTuple
 
 from pyovn.diagnostics.engine.reach.origins import WideSource
 from pyovn.diagnostics.engine.reach.space import Box
@@ -24,21 +34,27 @@ _OCTET = r"(?:0|[1-9]\d*)"
 _IPV4 = rf"{_OCTET}(?:\.{_OCTET}){{3}}"
 _MAC = "(?:[0-9a-f]{2}:){5}[0-9a-f]{2}"
 _COMPARISON = re.compile(
-    r'(?:^|&& |\()((?:in|out)port(?= == ")|eth\.(?:src|dst)(?= == \w\w:)|(?:ip4\.(?:src|dst)|arp\.tpa|reg0)(?= == '
-    r"\{?\d+\.)"
+    # A comparison begins the match, or follows `&&` or a parenthesis.
+    r"(?:^|&& |\()"
+    # The field. The look-aheads make sure that its value is of the expected kind.
+    r'((?:in|out)port(?= == ")'
+    r"|eth\.(?:src|dst)(?= == \w\w:)"
+    r"|(?:ip4\.(?:src|dst)|arp\.tpa|reg0)(?= == \{?\d+\.)"
     r"|ip6\.(?:src|dst)|nd\.target|xxreg0)"
-    rf' == (?:"([^"]+)"|({_IPV4}|{_MAC})|\{{?([0-9a-f:./]+(?:, [0-9a-f:./]+)*)\}}?)'
+    # The value, in one of three groups.
+    r' == (?:"([^"]+)"'
+    rf"|({_IPV4}|{_MAC})"
+    r"|\{?([0-9a-f:./]+(?:, [0-9a-f:./]+)*)\}?)"
     r"(?= &&|\)|$)"
 )
-"""Matches a comparison that can be indexed. Its groups are the field, and then a port name, an address in canonical
-form, or a list of addresses and prefixes that must be parsed.
-"""
+"""Matches a comparison that can be indexed. Its groups are the fields of `_Comparison`."""
 _FOR_EACH_VM = re.compile(
     rf'outport == "[\w.-]+" && reg0 == ({_IPV4})|arp\.tpa == ({_IPV4}) && [\w.:" =&-]*|eth\.dst == ({_MAC})'
 )
 """A shortcut for the most numerous flows. `_FOR_EACH_VM_FIELDS` has the field of each group."""
 _FOR_EACH_VM_FIELDS = {1: "reg0", 2: "arp.tpa", 3: "eth.dst"}
 _ODD_NAME = re.compile(r'"(?![ ,)}]|$)[^"]*[&()]')
+"""Matches a quoted name with characters that could be mistaken for operators."""
 _NEGATION = re.compile(r"![\s(]")
 _INNERMOST = re.compile(r"\([^()]*\)")
 _NAMES = ("inport", "outport", "eth.src", "eth.dst", "ip4.src", "ip4.dst", "arp.tpa", "reg0", "xxreg0")
@@ -48,7 +64,31 @@ _FORMATS: dict[int, Callable[[int], str]] = {
     bits: lru_cache(maxsize=1 << 14)(show) for bits, show in ((32, format_ipv4), (48, format_mac), (128, format_ipv6))
 }
 
-_UNKNOWN = ("", -1, "")
+_EXACT = -1
+"""The mask that selects all bits."""
+
+
+class _Comparison(NamedTuple):
+    """A test `FIELD == VALUE` in a match. Only one of the three forms of the value is not empty."""
+
+    field: str
+    port: str
+    address: str
+    """An IPv4 or MAC address in canonical form."""
+    prefixes: str
+    """Any other addresses and prefixes, which must be parsed."""
+
+
+class Key(NamedTuple):
+    """The place of a flow in the index."""
+
+    field: str
+    mask: int
+    value: str
+    """A port's name, or an address under the mask, in canonical form."""
+
+
+_NO_KEY = Key("", _EXACT, "")
 
 
 def required_part(match: str) -> str:
@@ -65,33 +105,36 @@ def required_part(match: str) -> str:
 
 
 @lru_cache(maxsize=1 << 16)
-def keys_of(match: str) -> tuple[tuple[str, int, str], ...]:
-    """The index keys of a match, as field, mask and value. A matching packet has at least one of them."""
+def keys_of(match: str) -> tuple[Key, ...]:
+    """The index keys of a match. A matching packet has at least one of them."""
     if (common := _FOR_EACH_VM.fullmatch(match)) and (group := common.lastindex):
-        return ((_FOR_EACH_VM_FIELDS[group], -1, common[group]),)
-    comparisons = _COMPARISON.findall(required_part(match))
+        return (Key(_FOR_EACH_VM_FIELDS[group], _EXACT, common[group]),)
+    comparisons = list(map(_Comparison._make, _COMPARISON.findall(required_part(match))))
     if not comparisons:
-        return (_UNKNOWN,)
+        return (_NO_KEY,)
+
     # Index ARP flows by `arp.tpa`, which is more selective than their `eth.dst` or `inport`.
-    for field, port, address, _ in (
-        comparisons[:1] if comparisons[0][0] == "arp.tpa" and comparisons[0][2] else reversed(comparisons)
-    ):
+    first = comparisons[0]
+    if first.field == "arp.tpa" and first.address:
+        return (Key(first.field, _EXACT, first.address),)
+    for field, port, address, _ in reversed(comparisons):
         if port or (address and field in _FIELDS and field != "xxreg0"):
-            return ((field, -1, port or address),)
-    field = comparisons[-1][0]
-    ipv6 = comparisons[-1][0] == "xxreg0" or comparisons[-1][0] in _IPV6_FIELDS
-    return _networks(field, comparisons[-1][3], ipv6)
+            return (Key(field, _EXACT, port or address),)
+    last = comparisons[-1]
+    return _keys_of_prefixes(last.field, last.prefixes)
 
 
 @lru_cache(maxsize=1 << 10)
-def _networks(field: str, text: str, ipv6: bool) -> tuple[tuple[str, int, str], ...]:
-    parsed = [parse_address(word) for word in text.split(", ")]
-    keys = [
-        (field, each.mask, _FORMATS[128 if ipv6 else 32](each.ip & each.mask))
-        for each in parsed
-        if each and each.ipv6 == ipv6
-    ]
-    return tuple(keys) if len(keys) == len(parsed) else (_UNKNOWN,)
+def _keys_of_prefixes(field: str, prefixes: str) -> tuple[Key, ...]:
+    ipv6 = field == "xxreg0" or field in _IPV6_FIELDS
+    format_address = _FORMATS[128 if ipv6 else 32]
+    keys = []
+    for word in prefixes.split(", "):
+        prefix = parse_address(word)
+        if prefix is None or prefix.ipv6 != ipv6:
+            return (_NO_KEY,)
+        keys.append(Key(field, prefix.mask, format_address(prefix.ip & prefix.mask)))
+    return tuple(keys)
 
 
 class FlowIndex:
@@ -114,12 +157,12 @@ class FlowIndex:
         self._sorted.clear()
         if old and self._filed:
             for field, mask, value in keys_of(old.match):
-                self._filed[field, mask][value] = [
-                    other for other in self._filed[field, mask][value] if other is not old
-                ]
+                by_value = self._filed[field, mask]
+                by_value[value] = [other for other in by_value[value] if other is not old]
         if flow is not None:
             self.flows[uuid] = flow
-            self._file([flow] if self._filed else [])
+            if self._filed:
+                self._file([flow])
 
     def _file(self, flows: Iterable[sb.LogicalFlow]) -> None:
         for flow in flows:
@@ -132,7 +175,8 @@ class FlowIndex:
         """The flows that have no index key."""
         if not self._filed:
             self._file(self.flows.values())
-        return self._filed.get(_UNKNOWN[:2], {}).get(_UNKNOWN[2], [])
+        field, mask, value = _NO_KEY
+        return self._filed.get((field, mask), {}).get(value, [])
 
     def candidates(self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str]) -> list[sb.LogicalFlow]:
         """The indexed flows that some of these packets may match. `name_of` returns the name of a port number."""
@@ -142,15 +186,24 @@ class FlowIndex:
                 continue
             source = _FIELDS.get(field) or _IPV6_FIELDS[field]
             value = read(fields, source)
-            if isinstance(origin := value and whole_origin(value), WideSource):
-                matching += {
-                    id(flow): flow for key in self._within(field, mask, origin, boxes) for flow in buckets[key]
-                }.values()
+            origin = whole_origin(value) if value else None
+            if isinstance(origin, WideSource):
+                # A spoofing sender chooses the address, so the packets have ranges of values.
+                distinct = {}
+                for key in self._within(field, mask, origin, boxes):
+                    for flow in buckets[key]:
+                        distinct[id(flow)] = flow
+                matching += distinct.values()
                 continue
-            values = few_numbers(value, boxes, 2 * len(buckets))
+            numbers = few_numbers(value, boxes, 2 * len(buckets))
+            if numbers is None:
+                # Looking up so many values would take longer than trying all flows.
+                for flows in buckets.values():
+                    matching += flows
+                continue
             show = name_of if field.endswith("port") else _FORMATS[source.bits]
-            for key in buckets if values is None else map(show, {value & mask for value in values}):
-                matching += buckets.get(key, ())
+            for masked in {number & mask for number in numbers}:
+                matching += buckets.get(show(masked), ())
         return matching
 
     def _within(self, field: str, mask: int, origin: WideSource, boxes: list[Box]) -> Iterator[str]:
@@ -159,7 +212,10 @@ class FlowIndex:
             self._sorted[field, mask] = sorted((_number(key), key) for key in self._filed[field, mask])
         keys = self._sorted[field, mask]
         for first, last in {each for box in boxes for each in box[origin.dimension].ranges()}:
-            yield from (key for _, key in keys[bisect_left(keys, (first & mask,)) : bisect_left(keys, (last + 1,))])
+            start = bisect_left(keys, (first & mask,))
+            end = bisect_left(keys, (last + 1,))
+            for _, key in keys[start:end]:
+                yield key
 
 
 def _number(key: str) -> int:

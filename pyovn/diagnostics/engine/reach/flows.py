@@ -107,15 +107,30 @@ class LogicalTable:
         return self._possible.get(key) or self._possible.setdefault(key, self._look(fields))
 
     def _look(self, fields: list[Bits]) -> PossibleFlows:
-        left = [(flow, verdict) for flow, guard in self._listed if (verdict := guard.verdict(fields)) is not False]
-        flows = [flow for flow, _ in left]
-        rival = max(self._top, left[1][0].priority if len(left) > 1 else -1)
-        loads = loads_of(flows[0].actions) if left and left[0][1] and flows[0].priority > rival else None
+        flows: list[sb.LogicalFlow] = []
+        all_match_first = False
+        for flow, guard in self._listed:
+            verdict = guard.verdict(fields)
+            if verdict is False:
+                continue
+            if not flows:
+                all_match_first = bool(verdict)
+            flows.append(flow)
+
+        next_priority = max(self._top, flows[1].priority if len(flows) > 1 else -1)
+        loads = None
+        if all_match_first and flows[0].priority > next_priority:
+            loads = loads_of(flows[0].actions)
+
+        for_all_ports = []
         by_group: dict[int, dict[str, list[sb.LogicalFlow]]] = {}
         for flow in flows:
             if group := port_group_of(flow.match):
-                by_group.setdefault(group[0], {}).setdefault(group[1], []).append(flow)
-        return PossibleFlows([flow for flow in flows if not port_group_of(flow.match)], loads, by_group)
+                field, name = group
+                by_group.setdefault(field, {}).setdefault(name, []).append(flow)
+            else:
+                for_all_ports.append(flow)
+        return PossibleFlows(for_all_ports, loads, by_group)
 
     def candidates(
         self,
@@ -165,9 +180,13 @@ class LogicalTables:
         """The table for a (datapath, table id) pair. Its flows are fetched on first use."""
         logical_table = self._tables.get(place)
         if logical_table is None:
-            parts = (self._parts.get(place[0]) or self._parts_of(place[0])).get(place[1], [])
+            datapath, table_id = place
+            parts_by_table = self._parts.get(datapath) or self._parts_of(datapath)
+            parts = parts_by_table.get(table_id, [])
             key = frozenset(parts)
-            logical_table = self._tables[place] = self._shared[key] = self._shared.get(key) or LogicalTable(parts)
+            logical_table = self._shared.get(key) or LogicalTable(parts)
+            self._shared[key] = logical_table
+            self._tables[place] = logical_table
         return logical_table
 
     def stage_name(self, table: LogicalTable) -> str:
@@ -235,16 +254,8 @@ class LogicalTables:
             self._shared.clear()
         # Report only real changes: a flow that has moved between a datapath and a datapath group, or between two
         # groups, is unchanged for the datapaths that have it both before and after.
-        before, after = (
-            {
-                (datapath, flow.uuid, flow.pipeline, flow.table_id, flow.priority, flow.match, flow.actions): (
-                    datapath,
-                    flow,
-                )
-                for datapath, flow in some
-            }
-            for some in (lost, gained)
-        )
+        before = _by_contents(lost)
+        after = _by_contents(gained)
         return [before.get(key) or after[key] for key in before.keys() ^ after.keys()]
 
     def _put(self, flow: sb.LogicalFlow, new: sb.LogicalFlow | None) -> list[tuple[str, sb.LogicalFlow]]:
@@ -270,6 +281,15 @@ class LogicalTables:
 
     def _all(self, datapath: str, owner: str) -> list[tuple[str, sb.LogicalFlow]]:
         return [(datapath, flow) for index in self._flows[owner].values() for flow in index.flows.values()]
+
+
+def _by_contents(flows: list[tuple[str, sb.LogicalFlow]]) -> dict[tuple[object, ...], tuple[str, sb.LogicalFlow]]:
+    """Key pairs of a datapath and a flow by everything but the flow's owner."""
+    found: dict[tuple[object, ...], tuple[str, sb.LogicalFlow]] = {}
+    for datapath, flow in flows:
+        key = datapath, flow.uuid, flow.pipeline, flow.table_id, flow.priority, flow.match, flow.actions
+        found[key] = datapath, flow
+    return found
 
 
 def _by_table(flows: list[sb.LogicalFlow]) -> dict[TableId, FlowIndex]:

@@ -1,6 +1,9 @@
 """Follows every packet that a spoofing sender can produce, to find those that reach the receivers under test (the
 watched ports).
 
+For `never web db`, the VMs of web are the spoofers, and those of db are watched. If only an ACL on `ip4.src` protects
+db, `Attack.delivered` has the packets in which a web VM without port security uses an allowed source address.
+
 The sender chooses all headers, including the destination, so its packets go everywhere. `Watch` limits the search to
 the packets that can still reach a watched port.
 """
@@ -136,7 +139,9 @@ class ForgedWalk(SetWalk):
         if starts_pipeline and packets.pipeline is Pipeline.INGRESS:
             # Forget the conntrack entries of switch ports, so that more packet sets can be merged. A connection's first
             # packet never enters such a zone twice.
-            of_routers = [entry for entry in packets.connections if self.network.datapath(entry.zone[0]).is_router]
+            of_routers = [
+                entry for entry in packets.connections if self.network.datapath(entry.zone.datapath).is_router
+            ]
             packets.connections = tuple(of_routers)
         if packets.datapath.uuid not in watch.near and (starts_pipeline or is_translated):
             packets.boxes = self._sent_to(packets, watch.destinations)

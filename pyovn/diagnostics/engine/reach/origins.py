@@ -34,11 +34,15 @@ class BitSource:
 
 @lru_cache(maxsize=1 << 10)
 def _numbers_with(value: int, mask: int, bits: int) -> int:
+    """The bit set of the numbers that equal `value` under `mask`. For 0b100 under 0b110, those are 4 and 5."""
     found = 1 << value
     for bit in range(bits):
-        if not mask >> bit & 1:
+        is_free = not (mask >> bit) & 1
+        if is_free:
+            # Shifting a bit set by N adds N to each of its numbers.
             found |= found << (1 << bit)
-    return found | -1 << LAST if found >> LAST else found
+    has_last_port = found >> LAST
+    return found | (-1 << LAST) if has_last_port else found
 
 
 class WideSource(BitSource):
@@ -79,8 +83,16 @@ class Tabulated(BitSource):
         return self._within[id(ranges)][1]
 
     def _find(self, ranges: Sequence[Range]) -> int:
-        if len(ranges) < len(self._values) > sum(last - first for first, last in ranges):
-            return sum(
-                self.having(value, (1 << self.bits) - 1) for first, last in ranges for value in range(first, last + 1)
-            )
-        return sum(1 << element for element, own in self._values.items() if contains(ranges, own))
+        """Look up each number of the ranges, or test each element, whichever are fewer."""
+        count = len(self._values)
+        elements = 0
+        if len(ranges) < count and sum(last - first for first, last in ranges) < count:
+            all_bits = (1 << self.bits) - 1
+            for first, last in ranges:
+                for value in range(first, last + 1):
+                    elements += self.having(value, all_bits)
+            return elements
+        for element, value in self._values.items():
+            if contains(ranges, value):
+                elements |= 1 << element
+        return elements

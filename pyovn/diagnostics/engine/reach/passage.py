@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import product
 
 from pyovn.diagnostics.engine.reach.exchange import (
     Journey,
@@ -24,6 +25,11 @@ from pyovn.diagnostics.engine.reach.walk import WalkContext
 from pyovn.diagnostics.model.database.rows import RowChange
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.packet import slot
+
+
+def _boxes_of(sets: Iterable[PacketSet]) -> Iterator[Box]:
+    for packets in sets:
+        yield from packets.boxes
 
 
 class Passage:
@@ -51,33 +57,40 @@ class Passage:
 
         self._hops: list[tuple[Bits, list[Box]]] = []
         pings = [as_echo(ipv6=context.sender.ipv6) for box in traffic if is_ping(box)]
-        for boxes in filter(None, ([box for box in traffic if not is_ping(box)], pings)):
-            for sending in requests(context, boxes):
-                self._reply(sending)
-        self.arrives, self.answered, self.at_risk = (
-            tidy(as_traffic(boxes)) for boxes in (self.arrives, self.answered, self.at_risk)
-        )
+        others = [box for box in traffic if not is_ping(box)]
+        for boxes in (others, pings):
+            if boxes:
+                for sending in requests(context, boxes):
+                    self._reply(sending)
+        self.arrives = tidy(as_traffic(self.arrives))
+        self.answered = tidy(as_traffic(self.answered))
+        self.at_risk = tidy(as_traffic(self.at_risk))
 
-    def _reply(self, sending: Sending) -> None:
-        self.journeys.append(sending.journey(is_request=True))
+    def _record(self, sending: Sending, *, is_request: bool) -> None:
+        self.journeys.append(sending.journey(is_request=is_request))
         self._note_risk(sending)
         self.sendings.append(sending)
         self.strayed += sending.strays()
-        self._hops.append(
-            (sending.packets.fields[slot.ETH_DST], as_traffic(box for each in sending.arrivals for box in each.boxes))
-        )
+
+    def _reply(self, sending: Sending) -> None:
+        """Record a request, and send the replies to those of its packets that have arrived."""
+        self._record(sending, is_request=True)
+        first_hop = sending.packets.fields[slot.ETH_DST]
+        self._hops.append((first_hop, as_traffic(_boxes_of(sending.arrivals))))
         self.arrivals += sending.arrivals
         for arrival in sending.arrivals:
-            answered = understood(sending.packets, arrival)[0] if arrival.is_echo_reply else []
-            if not arrival.is_echo_reply:
+            answered: list[Box] = []
+            if arrival.is_echo_reply:
+                # A router has answered a ping itself.
+                answered, _ = understood(sending.packets, arrival)
+            else:
                 for back in replies(self.context, arrival):
-                    self.journeys.append(back.journey(is_request=False))
-                    self._note_risk(back)
-                    self.sendings.append(back)
-                    self.strayed += back.strays()
-                    answered = answered + [box for reply in back.arrivals for box in self._established(sending, reply)]
+                    self._record(back, is_request=False)
+                    for reply in back.arrivals:
+                        answered += self._established(sending, reply)
             # Exclude packets whose source and destination are equal, because a VM ignores packets from its own address.
-            answered = subtract(answered, equal(arrival.source, arrival.destination, arrival.boxes)[0])
+            from_own_address, _ = equal(arrival.source, arrival.destination, arrival.boxes)
+            answered = subtract(answered, from_own_address)
             self.arrives += arrival.boxes
             self.answered += answered
             if arrival.choices:
@@ -85,20 +98,22 @@ class Passage:
 
     def _established(self, sending: Sending, reply: PacketSet) -> list[Box]:
         """The replies that match the request, and after which the TCP handshake completes."""
-        boxes = understood(sending.packets, reply)[0]
-        later = acknowledgment(self.context, sending, reply.copy(boxes))
-        return (
-            subtract(boxes, subtract(later.packets.boxes, (box for each in later.arrivals for box in each.boxes)))
-            if later
-            else boxes
-        )
+        boxes, _ = understood(sending.packets, reply)
+        ack = acknowledgment(self.context, sending, reply.copy(boxes))
+        if ack is None:
+            return boxes
+        lost = subtract(ack.packets.boxes, _boxes_of(ack.arrivals))
+        return subtract(boxes, lost)
 
     def _note_risk(self, sending: Sending) -> None:
-        if sending.walk and sending.arrivals:
-            for last in (*sending.walk.lost, *sending.walk.delivered):
-                if last.choices != sending.packets.choices:
-                    alike = (each for each in sending.arrivals if each.choices[: len(last.choices)] == last.choices)
-                    self.at_risk += subtract(last.boxes, (box for each in alike for box in each.boxes))
+        """Record the packets that have chosen a backend or next hop through which they do not arrive."""
+        if not sending.walk or not sending.arrivals:
+            return
+        for last in (*sending.walk.lost, *sending.walk.delivered):
+            if last.choices != sending.packets.choices:
+                count = len(last.choices)
+                with_same_choices = (each for each in sending.arrivals if each.choices[:count] == last.choices)
+                self.at_risk += subtract(last.boxes, _boxes_of(with_same_choices))
 
     def is_answered(self, packet: tuple[int, ...]) -> bool:
         """Whether a packet arrives and its reply returns."""
@@ -106,8 +121,11 @@ class Passage:
 
     def first_hop(self, packet: tuple[int, ...]) -> int | None:
         """The MAC address to which a packet has to be sent; None if it does not arrive."""
-        macs = (mac for mac, boxes in self._hops if holds(boxes, packet))
-        return next((number_at(mac, packet[SENDER if dimension_of(mac) == SENDER else TARGET]) for mac in macs), None)
+        for mac, boxes in self._hops:
+            if holds(boxes, packet):
+                dimension = SENDER if dimension_of(mac) == SENDER else TARGET
+                return number_at(mac, packet[dimension])
+        return None
 
     def meets(self, flows: dict[tuple[str, TableId], set[str]]) -> bool:
         """Whether changed flows can affect this result.
@@ -117,14 +135,16 @@ class Passage:
         """
         network = self.context.network
         visits = self.context.visits or {}
-        tried = (
-            (match, packets)
-            for place in flows.keys() & visits.keys()
-            for match in flows[place]
-            for packets in visits[place]
-        )
-        views = ((match, seen) for match, packets in tried for seen in {packets, packets.as_tracked()})
-        return any("^" in match or match_predicate(match)(network, seen, seen.boxes)[0] for match, seen in views)
+        for place in flows.keys() & visits.keys():
+            for match, packets in product(flows[place], visits[place]):
+                if "^" in match:
+                    # A match with a template variable may apply to any packet.
+                    return True
+                for seen in {packets, packets.as_tracked()}:
+                    matching, _ = match_predicate(match)(network, seen, seen.boxes)
+                    if matching:
+                        return True
+        return False
 
 
 def take_southbound(network: ReadNetwork, changes: list[RowChange]) -> None:

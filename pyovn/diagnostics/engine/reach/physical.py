@@ -6,6 +6,11 @@ pipeline again on the other hosts, with the localnet port as its input port. A p
 localnet port enters again in the same way, on all switches of the same *segment*: the same physical network and VLAN.
 Packets that have just entered are on `ANY_HOST`, until a flow or a port ties them to a host.
 
+    vm1 on host1 ── switch public ── localnet port ══ physical network ══ localnet port ── switch public ── vm2 on host2
+
+Here `by_localnet` sends vm1's frame for vm2 to the localnet port. `distribute` finds vm2's MAC address among the
+`attachments` of the segment, so the frame enters the switch public again, and reaches vm2 in a second pass.
+
 A frame is followed back in only on the switches that may accept it. Otherwise each ARP request for the physical router
 would visit the gateway routers of all hosts.
 """
@@ -50,11 +55,9 @@ _ADDRESS_COLUMNS = "logical_port datapath type mac options"
 
 def host_pairs(packets: PacketSet, far: Bits) -> Iterator[tuple[int, int, list[Box]]]:
     """Split packets by their current host and their destination host."""
-    return (
-        (one, other, some)
-        for one, boxes in cases(packets.fields[HOST], packets.boxes)
-        for other, some in cases(far, boxes)
-    )
+    for source, from_source in cases(packets.fields[HOST], packets.boxes):
+        for destination, boxes in cases(far, from_source):
+            yield source, destination, boxes
 
 
 def by_localnet(
@@ -99,12 +102,11 @@ def loses_inport(network: ReadNetwork, packets: PacketSet, far: Bits) -> list[Bo
     """The packets that go to their host by VXLAN, which has no room for the input port."""
     if packets.fields[HOST] == ANY_HOST or not _has_vxlan(network):
         return []
-    return [
-        box
-        for one, other, boxes in host_pairs(packets, far)
-        if one != other and is_vxlan(network, one, other)
-        for box in boxes
-    ]
+    by_vxlan: list[Box] = []
+    for source, destination, boxes in host_pairs(packets, far):
+        if source != destination and is_vxlan(network, source, destination):
+            by_vxlan += boxes
+    return by_vxlan
 
 
 def misdirected(network: ReadNetwork, packets: PacketSet, outport: Bits, by_vxlan: list[Box]) -> list[Box]:
@@ -238,48 +240,65 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
     asked = packets.fields[slot.ND_TARGET] or packets.destination
     switches = attachments(network, network.segment(localnet))
     outside = packets.boxes
+    # The frames that enter by each localnet port.
     entering: dict[str, list[Box]] = {}
+
     for switch in switches:
-        boxes = (
-            within(asked, switch.ips[packets.ipv6], packets.boxes)
-            if is_request
-            else within(mac, switch.macs, packets.boxes)
-        )[0]
+        if is_request:
+            boxes, _ = within(asked, switch.ips[packets.ipv6], packets.boxes)
+        else:
+            boxes, _ = within(mac, switch.macs, packets.boxes)
         if boxes:
-            entering[switch.localnet], outside = boxes, subtract(outside, boxes)
+            entering[switch.localnet] = boxes
+            outside = subtract(outside, boxes)
+
     # Also pass frames whose destination belongs to no known port to the switches with routers, because routers answer
     # for their NAT and load balancer addresses too.
-    if is_request:
-        for_routers = [] if not outside or _is_external_next_hop(network, asked, ipv6=packets.ipv6) else outside
-    else:
-        for_routers, outside = (
-            within(mac, _floating_macs(network), outside) if outside and mac != UNKNOWN_MAC else ([], outside)
-        )
+    for_routers: list[Box] = []
+    if outside and is_request and not _is_external_next_hop(network, asked, ipv6=packets.ipv6):
+        for_routers = outside
+    elif outside and not is_request and mac != UNKNOWN_MAC:
+        for_routers, outside = within(mac, _floating_macs(network), outside)
     for switch in switches:
         if switch.has_routers and for_routers:
             entering[switch.localnet] = entering.get(switch.localnet, []) + for_routers
+
     # Also follow the remaining frames to the receiver's switch, because the receiver may have addresses that are in no
     # database.
     if outside:
-        for port, machines in on_segments(network, context.receiver).items():
-            if l2_segment(network, port) == l2_segment(network, localnet):
-                # The frames for an external next hop are not for the receiver.
-                hops = next_hops(network, packets)
-                direct = within(packets.destination, merge((hop, hop) for hop in hops), outside)[0] if hops else outside
-                boxes = subtract(divide(direct, context.receiver.dimension, machines)[0], entering.get(port.name, ()))
-                entering[port.name] = entering.get(port.name, []) + boxes
+        for port, boxes in _to_receivers_on_segment(context, packets, localnet, outside):
+            earlier = entering.get(port.name, [])
+            entering[port.name] = earlier + subtract(boxes, earlier)
+
     # A frame from an unbound port need not enter the sending switch again, which has already delivered it to all of its
     # own ports. The exception is a router whose gateway is bound, because it accepts the frame only on that host.
-    own = (
-        localnet.datapath
-        if packets.fields[HOST] == NO_HOST and not _has_bound_gateway(network, localnet.datapath)
-        else ""
-    )
-    ports = ((network.port(name), boxes) for name, boxes in entering.items() if boxes)
-    inside = ((port, boxes) for port, boxes in ports if port and port.datapath != own)
-    # A physical router may forward a frame to any segment of its switch. Only the copy on the segment of the receiver's
-    # host gets there.
-    return Distribution([(each, boxes) for port, boxes in inside for each in network.localnets(port.datapath)], outside)
+    skips_own_switch = packets.fields[HOST] == NO_HOST and not _has_bound_gateway(network, localnet.datapath)
+    inside = []
+    for name, boxes in entering.items():
+        entry = network.port(name) if boxes else None
+        if entry is None or (skips_own_switch and entry.datapath == localnet.datapath):
+            continue
+        # A physical router may forward a frame to any segment of its switch. Only the copy on the segment of the
+        # receiver's host gets there.
+        for port in network.localnets(entry.datapath):
+            inside.append((port, boxes))
+    return Distribution(inside, outside)
+
+
+def _to_receivers_on_segment(
+    context: WalkContext, packets: PacketSet, localnet: LogicalPort, boxes: list[Box]
+) -> Iterator[tuple[LogicalPort, list[Box]]]:
+    """Those of the `boxes` whose receiver is a VM on the segment of `localnet`, by the localnet port of its switch."""
+    network = context.network
+    for port, receivers in on_segments(network, context.receiver).items():
+        if l2_segment(network, port) != l2_segment(network, localnet):
+            continue
+        direct = boxes
+        if hops := next_hops(network, packets):
+            # A frame for an external next hop is not for the receiver, unless the receiver is that next hop.
+            direct, _ = within(packets.destination, merge((hop, hop) for hop in hops), boxes)
+        for_receivers, _ = divide(direct, context.receiver.dimension, receivers)
+        yield port, for_receivers
 
 
 def next_hops(network: ReadNetwork, packets: PacketSet) -> set[int]:
@@ -288,18 +307,17 @@ def next_hops(network: ReadNetwork, packets: PacketSet) -> set[int]:
     Empty for ARP and ND.
     """
     mac = packets.fields[slot.ETH_DST]
-    inport = packets.fields[INPORT]
     if packets.fields[slot.ETH_TYPE] == ETH_ARP or packets.fields[slot.ND_TARGET]:
         return set()
     if mac == UNKNOWN_MAC:
+        # The address is that of the last machine that was assumed to answer.
         return {address for address, _ in packets.assumed[-1:] if isinstance(address, int)}
-    side = network.port_at(inport)
-    port = network.peer(side) if side else None
-    return (
-        {ip for (ip, ipv6), own in network.mac_bindings(port.name).items() if (own, ipv6) == (mac, packets.ipv6)}
-        if port
-        else set()
-    )
+    inport = network.port_at(packets.fields[INPORT])
+    router_port = network.peer(inport) if inport else None
+    if router_port is None:
+        return set()
+    bindings = network.mac_bindings(router_port.name)
+    return {ip for (ip, ipv6), learned in bindings.items() if learned == mac and ipv6 == packets.ipv6}
 
 
 @remembered

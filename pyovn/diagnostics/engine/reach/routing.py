@@ -1,5 +1,10 @@
 """Divides the packets of VMs and of machines outside by whether they go to a neighbor or to a router, and
 to which one.
+
+This happens before OVN sees a packet, so it follows the routes of DHCP and of the model of the outside. Suppose that
+DHCP gives vm1 the address 10.0.0.2/24, the router 10.0.0.1, and a route to 10.9.0.0/16 via 10.0.0.7. `by_next_hop`
+then puts its packets for 10.9.0.5 under 10.0.0.7. Packets without a known route are left to `exchange.py`, which
+chooses among the routers of the switch.
 """
 
 from __future__ import annotations
@@ -46,27 +51,36 @@ def by_next_hop(network: ReadNetwork, packets: PacketSet) -> dict[int, list[Box]
     left = packets.boxes
     tables = stated_routes(network, switch)
     if not packets.ipv6:
-        tables = tables + [
-            (lease.ports, lease.subnet, lease.routes)
-            for lease in leases(network, switch, inport if isinstance(inport, int) else None)
-        ]
+        only_port = inport if isinstance(inport, int) else None
+        from_dhcp = [(lease.ports, lease.subnet, lease.routes) for lease in leases(network, switch, only_port)]
+        tables = tables + from_dhcp
+
     found: dict[int, list[Box]] = {}
-    for ports, sources, routes in tables:
-        boxes = within(inport, ports, left)[0]
-        boxes = in_networks(packets.source, [sources], boxes)[0] if sources else boxes
+    for ports, dhcp_subnet, routes in tables:
+        boxes, _ = within(inport, ports, left)
+        if dhcp_subnet:
+            boxes, _ = in_networks(packets.source, [dhcp_subnet], boxes)
         for prefix, hop in routes:
             routed, boxes = in_networks(packets.destination, [prefix], boxes)
             found.setdefault(hop, []).extend(routed)
-            left = left if sources else subtract(left, routed)
+            if not dhcp_subnet:
+                # A route that the user has stated overrides those of DHCP.
+                left = subtract(left, routed)
     if network.kind_at(inport) in OUTWARD:
         return found
     for gateway in stated_gateways(network, switch):
         # A VM without such a route uses the stated router of its subnet, unless a logical router is there too.
         unrouted = subtract(left, (box for boxes in found.values() for box in boxes))
-        alone = in_networks(packets.source, [own for _, own in network.routers(switch)], unrouted)[1]
-        own = in_networks(packets.source, [gateway], alone)[0]
-        found.setdefault(gateway.ip, []).extend(in_networks(packets.destination, [gateway], own)[1])
+        _, without_logical_router = in_networks(packets.source, _router_subnets(network, switch), unrouted)
+        in_gateway_subnet, _ = in_networks(packets.source, [gateway], without_logical_router)
+        _, to_other_subnets = in_networks(packets.destination, [gateway], in_gateway_subnet)
+        found.setdefault(gateway.ip, []).extend(to_other_subnets)
     return found
+
+
+def _router_subnets(network: ReadNetwork, switch: str) -> list[PortAddress]:
+    """The addresses of the logical routers on a switch."""
+    return [address for _, address in network.routers(switch)]
 
 
 def by_path(network: ReadNetwork, router: Router, packets: PacketSet) -> Iterator[tuple[PhysicalPath, list[Box]]]:
@@ -99,37 +113,55 @@ def from_outside(context: WalkContext, packets: PacketSet, localnet: LogicalPort
 def _by_stated_routes(
     context: WalkContext, packets: PacketSet, localnet: LogicalPort, source: PortAddress
 ) -> Iterator[Entering]:
+    """Like `from_outside`, for one source address."""
     network = context.network
     switch = localnet.datapath
-    own = [address for _, address in network.routers(switch)]
+    logical = _router_subnets(network, switch)
+    left = _leaving_own_subnet(packets, packets.boxes, source, logical)
+
+    # A machine on this segment whose gateway is no physical router sends everything else to that gateway.
     machine = stated_machines(network).get(str(source))
-    left = in_networks(packets.destination, [subnet for subnet in own if subnet.covers(source)], packets.boxes)[1]
-    physical = external_gateways(network, switch) if machine else []
-    if machine and machine.gateway not in ("", *map(str, physical)) and localnet in ports_of_machine(network, machine):
-        left = in_networks(packets.destination, [subnet for subnet in physical if subnet.covers(source)], left)[1]
-        yield Entering(localnet, address_of(machine.gateway).ip, left)
-        return
-    uses_ovn = any(subnet.covers(source) for subnet in tenant_subnets(network, switch)) and not (
-        machine and machine.gateway
-    )
+    if machine:
+        physical = external_gateways(network, switch)
+        has_other_gateway = machine.gateway not in ("", *map(str, physical))
+        if has_other_gateway and localnet in ports_of_machine(network, machine):
+            left = _leaving_own_subnet(packets, left, source, physical)
+            yield Entering(localnet, address_of(machine.gateway).ip, left)
+            return
+
+    is_in_tenant_subnet = any(subnet.covers(source) for subnet in tenant_subnets(network, switch))
+    uses_logical_router = is_in_tenant_subnet and not (machine and machine.gateway)
     routers = routers_near(network, switch, source)
-    if uses_ovn or not routers or str(source) in masquerade_addresses(network, switch):
+    if uses_logical_router or not routers or str(source) in masquerade_addresses(network, switch):
         return
+
     if not (context.answering and translates(network, switch)):
         # The internet has no routes to private addresses. Those of a provider network may be translated outside.
-        beyond = in_networks(packets.destination, own, left)[1]
-        left = subtract(
-            left, in_networks(packets.destination, PRIVATE, from_internet(context, packets.copy(beyond), own))[0]
-        )
+        _, behind_routers = in_networks(packets.destination, logical, left)
+        of_internet = from_internet(context, packets.copy(behind_routers), logical)
+        unroutable, _ = in_networks(packets.destination, PRIVATE, of_internet)
+        left = subtract(left, unroutable)
+
+    # The packets that end at a physical router whose routes are not all known.
     undecided: list[Box] = []
     for router in routers:
-        for (last, route, _), boxes in by_path(network, router, packets.copy(left)):
+        for (last_router, route, _), boxes in by_path(network, router, packets.copy(left)):
             if route and (entry := _entry_for(network, route, localnet)):
-                yield Entering(entry, route.via.ip if route.via else ON_LINK, intersect(boxes, left))
+                hop = route.via.ip if route.via else ON_LINK
+                yield Entering(entry, hop, intersect(boxes, left))
                 left = subtract(left, boxes)
-            elif not last.complete:
+            elif not last_router.complete:
                 undecided += boxes
     yield Entering(localnet, NO_ROUTE, subtract(left, undecided))
+
+
+def _leaving_own_subnet(
+    packets: PacketSet, boxes: list[Box], source: PortAddress, known_subnets: Sequence[PortAddress]
+) -> list[Box]:
+    """Those of the `boxes` whose destination is in none of the subnets that have the source."""
+    own_subnets = [subnet for subnet in known_subnets if subnet.covers(source)]
+    _, leaving = in_networks(packets.destination, own_subnets, boxes)
+    return leaving
 
 
 def _entry_for(network: ReadNetwork, route: PhysicalRoute, localnet: LogicalPort) -> LogicalPort | None:
@@ -140,9 +172,10 @@ def _entry_for(network: ReadNetwork, route: PhysicalRoute, localnet: LogicalPort
     ports = ports_on_segment(network, route.segment)
     if any(port in ports for port in network.localnets(localnet.datapath)):
         ports = [localnet, *ports]
-    return next(
-        (port for port in ports if not route.via or route.via.ip in own_addresses(network, port.datapath)), None
-    )
+    for port in ports:
+        if not route.via or route.via.ip in own_addresses(network, port.datapath):
+            return port
+    return None
 
 
 def beyond_routers(context: WalkContext, packets: PacketSet) -> list[Box]:
@@ -154,15 +187,22 @@ def beyond_routers(context: WalkContext, packets: PacketSet) -> list[Box]:
     network = context.network
     receiver = context.receiver
     switch = packets.datapath.uuid
-    beyond = in_networks(packets.destination, [own for _, own in network.routers(switch)], packets.boxes)[1]
+    _, beyond = in_networks(packets.destination, _router_subnets(network, switch), packets.boxes)
     if not beyond:
         return []
+
     floating = [] if tenant_subnets(network, switch) else floating_addresses(network)
     direct_subnets = subnets([*external_gateways(network, switch), *floating], ipv6=packets.ipv6)
-    known, others = within(packets.destination, direct_subnets.ranges(), beyond)
-    machines = sum({bits for port, bits in on_segments(network, receiver).items() if port.datapath == switch})
-    direct = equal(packets.destination, receiver.ip, divide(others, receiver.dimension, machines)[0])[0]
-    return known + in_networks(packets.destination, PRIVATE, direct)[1]
+    in_direct_subnets, others = within(packets.destination, direct_subnets.ranges(), beyond)
+
+    receivers_on_switch = 0
+    for port, receivers in on_segments(network, receiver).items():
+        if port.datapath == switch:
+            receivers_on_switch |= receivers
+    for_vms, _ = divide(others, receiver.dimension, receivers_on_switch)
+    untranslated, _ = equal(packets.destination, receiver.ip, for_vms)
+    _, public = in_networks(packets.destination, PRIVATE, untranslated)
+    return in_direct_subnets + public
 
 
 def with_router(senders: Party, routers: list[PortAddress]) -> int:
@@ -170,13 +210,14 @@ def with_router(senders: Party, routers: list[PortAddress]) -> int:
 
     They use that router from their other addresses too.
     """
-    listed = (
-        (element, own)
-        for element, each in senders.members.items()
-        if each.port
-        for own in addresses_in(each.port.addresses)
-    )
-    return sum({1 << element for element, own in listed if any(router.covers(own) for router in routers)})
+    elements = 0
+    for element, member in senders.members.items():
+        if member.port is None:
+            continue
+        for address in addresses_in(member.port.addresses):
+            if any(router.covers(address) for router in routers):
+                elements |= 1 << element
+    return elements
 
 
 def from_internet(context: WalkContext, packets: PacketSet, routers: list[PortAddress]) -> list[Box]:
@@ -218,7 +259,11 @@ def beside(context: WalkContext, packets: PacketSet) -> Divided:
 
 def in_networks(address: Bits, networks: Sequence[PortAddress], boxes: list[Box]) -> Divided:
     """Split packets by whether an address is in one of the networks."""
-    ipv6 = address >> 32 > 0 if isinstance(address, int) else sum(piece.bits for piece in address) > 32
+    # The address has no family of its own. It is IPv6 if it needs more than 32 bits.
+    if isinstance(address, int):
+        ipv6 = address >> 32 > 0
+    else:
+        ipv6 = sum(piece.bits for piece in address) > 32
     inside: list[Box] = []
     for network in networks:
         if network.ipv6 == ipv6:

@@ -1,4 +1,8 @@
-"""Keeps packets on the segment of a logical switch that their host uses."""
+"""Keeps packets on the segment of a logical switch that their host uses.
+
+A switch may have several localnet ports, such as one for each rack. A host in rack 1 maps only the first, so it neither
+receives the frames that enter by the second, nor sends any there.
+"""
 
 from __future__ import annotations
 
@@ -19,8 +23,12 @@ def on_other_segment(network: ReadNetwork, packets: PacketSet, outport: Bits, fa
     leaving = segment_at(network, outport) if isinstance(outport, int) else None
     if entry and leaving:
         return [] if entry is leaving else packets.boxes
-    port, hosts = (leaving, near) if leaving else (entry, far)
-    parts = cases(hosts, packets.boxes) if port else ()
-    return [
-        box for host, boxes in parts if port and port not in segments_of(network, port.datapath, host) for box in boxes
-    ]
+    localnet = leaving or entry
+    if localnet is None:
+        return []
+    hosts = near if leaving else far
+    excluded: list[Box] = []
+    for host, boxes in cases(hosts, packets.boxes):
+        if localnet not in segments_of(network, localnet.datapath, host):
+            excluded += boxes
+    return excluded

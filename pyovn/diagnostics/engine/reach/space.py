@@ -1,6 +1,13 @@
 """Sets of packets as boxes. A box is a Cartesian product: it has a set of values for each dimension, stored as the bits
 of an integer.
 
+Bit N of such an integer says whether the set has N. With the senders vm1 and vm2 as elements 0 and 1, and the target db
+as element 0, the box for "either VM to db, TCP port 22 or 80, from any port" is:
+
+    (0b11, 0b1, 1 << 6, -1, 1 << 22 | 1 << 80)
+
+`divide([box], PORT, 1 << 22)` returns one box for port 22, and one for port 80.
+
 A set of packets is a list of disjoint boxes. A condition on one dimension splits a box in two. No other operation is
 needed, so every answer is exact. A set of L4 ports that includes 65535 also includes all higher numbers, which makes it
 a short negative integer.
@@ -34,19 +41,29 @@ def numbers(ranges: Iterable[Range]) -> int:
     """The bit set of the L4 ports or protocols in the inclusive `ranges`."""
     found = 0
     for first, last in ranges:
-        found |= -1 << first if last >= LAST else (2 << last) - (1 << first)
+        if last >= LAST:
+            # A negative integer has infinitely many leading ones.
+            found |= -1 << first
+        else:
+            # Ones from bit `first` to bit `last`.
+            found |= (2 << last) - (1 << first)
     return found
 
 
 def ranges_of(values: int) -> Iterator[Range]:
     """A set of ports or protocols as ranges."""
+    # One more bit than the number needs, which is set only if it is negative.
     length = values.bit_length() + 1
-    for ones in re.finditer("1+", f"{values & (1 << length) - 1:b}"[::-1]):
-        yield ones.start(), LAST if ones.end() == length else ones.end() - 1
+    digits = f"{values & ((1 << length) - 1):b}"
+    lowest_first = digits[::-1]
+    for ones in re.finditer("1+", lowest_first):
+        is_endless = ones.end() == length
+        yield ones.start(), LAST if is_endless else ones.end() - 1
 
 
 def lowest(values: int) -> int:
     """The smallest element of a set."""
+    # Negation flips all bits above the lowest one that is set, so only that one remains.
     return (values & -values).bit_length() - 1
 
 
@@ -134,7 +151,11 @@ def subtract(boxes: list[Box], others: Iterable[Box]) -> list[Box]:
         remaining: list[Box] = []
         inside: list[Box] = []
         for box in boxes:
-            (inside if box[TARGET] & other[TARGET] and all(map(and_, box, other)) else remaining).append(box)
+            # Two boxes overlap if they do in every dimension. Most differ in their targets, so test those first.
+            if box[TARGET] & other[TARGET] and all(map(and_, box, other)):
+                inside.append(box)
+            else:
+                remaining.append(box)
         if inside:
             for dimension, values in enumerate(other):
                 inside, outside = divide(inside, dimension, values)

@@ -1,8 +1,18 @@
-"""The conntrack actions: their effects on packets, and the entries that they commit for the replies."""
+"""The conntrack actions: their effects on packets, and the entries that they commit for the replies.
+
+There is no shared table. Each packet set carries the entries that it has committed, and its replies inherit them. For
+a request from 10.0.0.2 to the VIP 10.0.9.9, with the backend 10.0.1.5:
+
+1. `ct_lb_mark(backends=…)` finds no entry. It rewrites the destination, and commits an entry whose `sent` is
+   10.0.0.2 → 10.0.9.9, and whose `answer` is 10.0.1.5 → 10.0.0.2.
+2. The reply passes `ct_lb_mark;` in the same zone. It equals the entry's `answer`, so it becomes established, and its
+   source becomes the VIP again.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from pyovn.diagnostics.engine.reach import connections as ct
 from pyovn.diagnostics.engine.reach import headers
@@ -10,9 +20,11 @@ from pyovn.diagnostics.engine.reach.connections import (
     CommittedConnection,
     Ends,
     Zone,
+    destination_of,
     ends_of,
     put_ends,
     same_ends,
+    source_of,
     turned,
 )
 from pyovn.diagnostics.engine.reach.mac_hosts import is_flooded, receiving_host
@@ -45,8 +57,16 @@ from pyovn.packet import slot
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
 ACK = 0x10
-_UNKNOWN = ct.NEW | ct.TRACKED
+_NEW_WITHOUT_NAT = ct.NEW | ct.TRACKED
 _UNKNOWN_HOSTS = ((ANY_HOST, NO_HOST),)
+
+
+class _Found(NamedTuple):
+    """Packets with the same result of a look-up."""
+
+    packets: PacketSet
+    entry: CommittedConnection | None
+    is_reply: bool
 
 
 def _zone(walk: SetWalk, packets: PacketSet, of_router: str) -> Zone:
@@ -68,39 +88,39 @@ def _zone(walk: SetWalk, packets: PacketSet, of_router: str) -> Zone:
     host = packets.fields[HOST] if has_acls or is_localnet else ANY_HOST
     if is_localnet and at == INPORT and host == ANY_HOST:
         host = receiving_host(walk.network, packets)
-    return packets.datapath.uuid, host, number
+    return Zone(packets.datapath.uuid, host, number)
 
 
 def nat_zone(packets: PacketSet, of_router: str) -> Zone:
     """A datapath's DNAT or SNAT zone."""
-    return (
-        packets.datapath.uuid,
-        packets.fields[HOST] if packets.datapath.is_router else ANY_HOST,
-        -2 if of_router == "dnat" else -1,
-    )
+    host = packets.fields[HOST] if packets.datapath.is_router else ANY_HOST
+    owner = ct.DNAT_OWNER if of_router == "dnat" else ct.SNAT_OWNER
+    return Zone(packets.datapath.uuid, host, owner)
 
 
-def _find(
-    packets: PacketSet, zone: Zone, *, translated: bool = False
-) -> Iterator[tuple[PacketSet, CommittedConnection | None, bool]]:
+def _find(packets: PacketSet, zone: Zone, *, translated: bool = False) -> Iterator[_Found]:
     """Split packets by conntrack entry, and say whether each part is a reply.
 
     With `translated`, the packets have already passed NAT.
     """
     ends = ends_of(packets.fields)
     left = packets.boxes
-    for known in packets.connections:
-        if known.zone[0] == zone[0]:
-            for theirs, is_reply in ((known.answer, True), (turned(known.answer) if translated else known.sent, False)):
-                if is_reply and _has_begun(packets, known):
-                    continue
-                boxes = same_ends(theirs, ends, equal(known.zone[2], zone[2], left)[0])[0]
-                boxes = _on_same_host(packets, known.zone[1], zone[1], boxes) if boxes else boxes
-                if boxes:
-                    yield packets.copy(boxes), known, is_reply
-                    left = [] if boxes is left else subtract(left, boxes)
+    for entry in packets.connections:
+        if entry.zone.datapath != zone.datapath:
+            continue
+        of_request = turned(entry.answer) if translated else entry.sent
+        for expected, is_reply in ((entry.answer, True), (of_request, False)):
+            if is_reply and _has_begun(packets, entry):
+                continue
+            in_zone, _ = equal(entry.zone.owner, zone.owner, left)
+            boxes, _ = same_ends(expected, ends, in_zone)
+            if boxes:
+                boxes = _on_same_host(packets, entry.zone.host, zone.host, boxes)
+            if boxes:
+                yield _Found(packets.copy(boxes), entry, is_reply)
+                left = [] if boxes is left else subtract(left, boxes)
     if left:
-        yield packets.copy(left), None, False
+        yield _Found(packets.copy(left), None, is_reply=False)
 
 
 def _on_same_host(packets: PacketSet, one: Bits, other: Bits, boxes: list[Box]) -> list[Box]:
@@ -122,15 +142,18 @@ def _has_begun(packets: PacketSet, connection: CommittedConnection) -> bool:
 
     If they hairpin to their sender, they would otherwise be mistaken for replies.
     """
-    is_translated = packets.datapath.is_router and packets.fields[slot.CT_STATE] == _UNKNOWN | ct.DNAT
+    is_translated = packets.datapath.is_router and packets.fields[slot.CT_STATE] == _NEW_WITHOUT_NAT | ct.DNAT
     return is_translated and connection.sent == tuple(packets.fields[at] for at in ct.ORIGINAL)
 
 
 def _track(packets: PacketSet, state: int, connection: CommittedConnection | None) -> None:
     """Set the packets' conntrack metadata."""
     fields = packets.fields
-    fields[slot.CT_STATE], fields[slot.NW_FRAG] = state | ct.TRACKED, fields[slot.NW_FRAG] and headers.AS_TRACKED
-    fields[slot.CT_MARK], fields[slot.CT_LABEL] = (connection.mark, connection.label) if connection else (0, 0)
+    fields[slot.CT_STATE] = state | ct.TRACKED
+    if fields[slot.NW_FRAG]:
+        fields[slot.NW_FRAG] = headers.AS_TRACKED
+    fields[slot.CT_MARK] = connection.mark if connection else 0
+    fields[slot.CT_LABEL] = connection.label if connection else 0
     for at, value in zip(ct.ORIGINAL, connection.sent if connection else ends_of(fields)):
         fields[at] = value
 
@@ -140,51 +163,55 @@ def _look_up(packets: PacketSet, zone: Zone, *, nat: bool) -> Iterator[PacketSet
     packets.gone = True
     for part, known, is_reply in _find(packets, zone):
         if known is None:
-            yield from _unknown(part)
+            yield from _without_entry(part)
             continue
         if is_reply:
             state = ct.ESTABLISHED | ct.REPLY
+            _replace_entry(part, known, known._replace(is_answered=True))
         elif part.fields[slot.TCP_FLAGS] == ACK:
-            state = ct.ESTABLISHED
+            state = ct.INVALID if known.is_half_open else ct.ESTABLISHED
         else:
             state = ct.NEW
-        if is_reply:
-            part.connections = tuple(
-                each._replace(is_answered=True) if each is known else each for each in part.connections
-            )
-        elif state == ct.ESTABLISHED and known.is_half_open:
-            state = ct.INVALID
         if nat and known.answer != turned(known.sent):
-            before, after = (known.answer, turned(known.sent)) if is_reply else (known.sent, turned(known.answer))
-            state |= _translated(before, after)
+            before = known.answer if is_reply else known.sent
+            after = turned(known.sent if is_reply else known.answer)
+            state |= _nat_flags(before, after)
             put_ends(part.fields, after)
         _track(part, state, known)
         yield part
 
 
-def _unknown(packets: PacketSet) -> Iterator[PacketSet]:
+def _replace_entry(packets: PacketSet, old: CommittedConnection, new: CommittedConnection) -> None:
+    packets.connections = tuple(new if entry is old else entry for entry in packets.connections)
+
+
+def _without_entry(packets: PacketSet) -> Iterator[PacketSet]:
     """Mark packets without a conntrack entry as new or invalid.
 
     TCP segments with ACK and echo replies are invalid. For spoofed packets, the `VALIDITY` dimension decides.
     """
-    if len(packets.boxes[0]) > headers.VALIDITY:
-        divided = divide(packets.boxes, headers.VALIDITY, headers.INVALID)
+    is_spoofed = len(packets.boxes[0]) > headers.VALIDITY
+    if is_spoofed:
+        invalid, new = divide(packets.boxes, headers.VALIDITY, headers.INVALID)
+    elif packets.is_echo_reply:
+        invalid, new = packets.boxes, []
     else:
-        divided = (
-            (packets.boxes, [])
-            if packets.is_echo_reply
-            else having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)
-        )
-    for state, boxes in zip((ct.INVALID, ct.NEW), divided):
+        invalid, new = having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)
+    for state, boxes in ((ct.INVALID, invalid), (ct.NEW, new)):
         if boxes:
-            some = packets.copy(boxes)
-            _track(some, state, None)
-            yield some
+            part = packets.copy(boxes)
+            _track(part, state, None)
+            yield part
 
 
-def _translated(before: Ends, after: Ends) -> int:
+def _nat_flags(before: Ends, after: Ends) -> int:
     """The bits of ct_state for a translation."""
-    return (ct.SNAT if before[1::2] != after[1::2] else 0) | (ct.DNAT if before[2::2] != after[2::2] else 0)
+    flags = 0
+    if source_of(before) != source_of(after):
+        flags |= ct.SNAT
+    if destination_of(before) != destination_of(after):
+        flags |= ct.DNAT
+    return flags
 
 
 def _commit(packets: PacketSet, zone: Zone, sent: Ends, mark: int = 0) -> CommittedConnection:
@@ -222,10 +249,10 @@ def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> 
         new = old._replace(
             mark=inner.fields[slot.CT_MARK], label=inner.fields[slot.CT_LABEL], is_answered=old.is_answered or is_reply
         )
-        part.connections = tuple(new if each is old else each for each in part.connections)
+        _replace_entry(part, old, new)
         if not known and part.pipeline is Pipeline.INGRESS and is_flooded(walk.network, part):
             # The other hosts commit the connection too, before they drop the frame.
-            part.connections += (new._replace(zone=(zone[0], ANY_HOST, zone[2])),)
+            part.connections += (new._replace(zone=zone._replace(host=ANY_HOST)),)
         ct_clear(walk, part, conntrack.CtClear())
         parts.append(part)
     return parts
@@ -238,22 +265,28 @@ def ct_commit_to_zone(
     """`ct_commit_to_zone(ZONE);` and `ct_commit_nat(ZONE);`"""
     zone = _zone(walk, packets, action.zone)
     for further in _look_up(packets, zone, nat=isinstance(action, conntrack.CtCommitNat)):
-        if further.fields[slot.CT_STATE] == _UNKNOWN:
+        if further.fields[slot.CT_STATE] == _NEW_WITHOUT_NAT:
             _commit(further, zone, ends_of(further.fields))
         walk.go_on(further)
 
 
-def _translate(packets: PacketSet, zone: Zone, side: str, to: tuple[str, int], mark: int = 0) -> None:
-    """Commit a connection with SNAT or DNAT to an address and port. Port 0 leaves the port unchanged."""
+def _translate(packets: PacketSet, zone: Zone, side: str, address: str, *, port: int = 0, mark: int = 0) -> None:
+    """Commit a connection with SNAT (`side` is `src`) or DNAT (`dst`). Port 0 leaves the port unchanged."""
     fields = packets.fields
-    address = parse_address(to[0])
-    sent = ends_of(packets.fields)
-    assert address is not None
-    ipv4, ipv6, port = (
-        (slot.NW_SRC, slot.IPV6_SRC, slot.TP_SRC) if side == "src" else (slot.NW_DST, slot.IPV6_DST, slot.TP_DST)
-    )
-    fields[ipv6 if address.ipv6 else ipv4], fields[port] = address.ip, to[1] or fields[port]
-    _track(packets, ct.NEW | _translated(sent, ends_of(fields)), _commit(packets, zone, sent, mark))
+    sent = ends_of(fields)
+    parsed = parse_address(address)
+    assert parsed is not None
+    if side == "src":
+        address_slot = slot.IPV6_SRC if parsed.ipv6 else slot.NW_SRC
+        port_slot = slot.TP_SRC
+    else:
+        address_slot = slot.IPV6_DST if parsed.ipv6 else slot.NW_DST
+        port_slot = slot.TP_DST
+    fields[address_slot] = parsed.ip
+    if port:
+        fields[port_slot] = port
+    state = ct.NEW | _nat_flags(sent, ends_of(fields))
+    _track(packets, state, _commit(packets, zone, sent, mark))
 
 
 @effect(conntrack.CtNat)
@@ -262,19 +295,13 @@ def ct_nat(walk: SetWalk, packets: PacketSet, action: conntrack.CtNat) -> None:
     side, register = conntrack.NAT_WORDS[action.keyword]
     zone = nat_zone(packets, "snat" if register == SNAT_ZONE else "dnat")
     for further in _look_up(packets, zone, nat=True):
-        # A connection that has been committed without a translation does not get one afterwards.
-        if (
-            action.address
-            and further.fields[slot.CT_STATE] == _UNKNOWN
-            and not any(known for _, known, _ in _find(further, zone))
-        ):
-            _translate(further, zone, side, (action.address, 0))
-        elif (
-            action.address
-            and side == "src"
-            and further.fields[slot.CT_STATE] == ct.INVALID | ct.TRACKED
-            and walk.context.answering
-        ):
+        state = further.fields[slot.CT_STATE]
+        is_invalid_reply = state == ct.INVALID | ct.TRACKED and walk.context.answering
+        if action.address and state == _NEW_WITHOUT_NAT:
+            # A connection that has been committed without a translation does not get one afterwards.
+            if not any(found.entry for found in _find(further, zone)):
+                _translate(further, zone, side, action.address)
+        elif action.address and side == "src" and is_invalid_reply:
             _translate_after_handshake(walk, further, zone, action.address)
         if further.boxes:
             walk.go_on(further)
@@ -287,18 +314,19 @@ def _translate_after_handshake(walk: SetWalk, packets: PacketSet, zone: Zone, ad
     translates it. If the client or a load balancer on the way expects the untranslated source, that segment decides the
     outcome.
     """
-    segments = having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)[0]
+    segments, _ = having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)
     boxes, others = equal(packets.source, walk.context.sender.ip, segments)
     for known in packets.connections:
-        if known.zone[0] != zone[0] and known.answer[1::2] != turned(known.sent)[1::2]:
+        has_dnat = source_of(known.answer) != source_of(turned(known.sent))
+        if known.zone.datapath != zone.datapath and has_dnat:
             # Compare only the source's address and port, because SNAT on the request's way may have changed the
             # destination.
-            more, others = same_ends(known.answer[1::2], ends_of(packets.fields)[1::2], others)
+            more, others = same_ends(source_of(known.answer), source_of(ends_of(packets.fields)), others)
             boxes = boxes + more
     if boxes:
         later = packets.copy(boxes)
         packets.boxes = subtract(packets.boxes, boxes)
-        _translate(later, zone, "src", (address, 0))
+        _translate(later, zone, "src", address)
         walk.go_on(later)
 
 
@@ -307,7 +335,7 @@ def ct_lb(walk: SetWalk, packets: PacketSet, action: balance.CtLb) -> None:
     """`ct_lb_mark;` or `ct_lb_mark(backends=…);`: each backend gets some of the connections."""
     zone = _zone(walk, packets, "dnat")
     for further in _look_up(packets, zone, nat=True):
-        if not action.backends or further.fields[slot.CT_STATE] != _UNKNOWN:
+        if not action.backends or further.fields[slot.CT_STATE] != _NEW_WITHOUT_NAT:
             walk.go_on(further)
             continue
         is_local = any(backend.lport for backend in action.backends)
@@ -322,9 +350,8 @@ def _balance(walk: SetWalk, packets: PacketSet, action: balance.CtLb, zone: Zone
     if host != ANY_HOST:
         backends = [each for each in backends if (port := network.port(each.lport)) and network.host_of(port) == host]
     for backend, further in zip(backends, alternatives(packets, len(backends))):
-        _translate(
-            further, zone, "dst", (backend.address, backend.port), balance.NATTED | balance.CT_FLAGS.get(action.flag, 0)
-        )
+        mark = balance.NATTED | balance.CT_FLAGS.get(action.flag, 0)
+        _translate(further, zone, "dst", backend.address, port=backend.port, mark=mark)
         walk.go_on(further)
     if not backends:
         walk.lost.append(packets)
@@ -339,7 +366,7 @@ def commit_lb_affinity(walk: SetWalk, packets: PacketSet, action: learned.Commit
     walk.go_on(packets.onward())
 
 
-_FIRST = {
+_ORIGINAL_SLOTS = {
     "ct_nw_dst": slot.CT_NW_DST,
     "ct_ip6_dst": slot.CT_IPV6_DST,
     "ct_tp_dst": slot.CT_TP_DST,
@@ -351,7 +378,9 @@ _FIRST = {
 def ct_original(walk: SetWalk, packets: PacketSet, action: checks.CtOriginal) -> None:
     """`R = ct_nw_dst();` and similar actions read the connection's original tuple."""
     target = subfield_of(action.target)
-    write(packets.fields, target, cut(packets.fields[_FIRST.get(action.keyword, slot.CT_STATE)], 0, target.bits))
+    write(
+        packets.fields, target, cut(packets.fields[_ORIGINAL_SLOTS.get(action.keyword, slot.CT_STATE)], 0, target.bits)
+    )
 
 
 @effect(flow.Resubmission)
@@ -365,10 +394,11 @@ def resubmission(walk: SetWalk, packets: PacketSet, action: flow.Resubmission) -
     parts = []
     for address, boxes in _hairpin_addresses(walk, packets):
         if boxes:
-            parts.append(packets.copy(boxes))
-            parts[-1].fields[slot.IPV6_SRC if packets.ipv6 else slot.NW_SRC] = address
-            _commit(parts[-1], nat_zone(packets, "snat"), sent)
-            ct_clear(walk, parts[-1], conntrack.CtClear())
+            part = packets.copy(boxes)
+            part.fields[slot.IPV6_SRC if packets.ipv6 else slot.NW_SRC] = address
+            _commit(part, nat_zone(packets, "snat"), sent)
+            ct_clear(walk, part, conntrack.CtClear())
+            parts.append(part)
     return parts
 
 
@@ -381,8 +411,10 @@ def _hairpin_addresses(walk: SetWalk, packets: PacketSet) -> Iterator[tuple[Bits
     yield vip, others
     for key, left in known:
         for source in sorted(sources[key], reverse=True):
-            boxes = equal(fields[slot.CT_NW_PROTO], source.protocol, left)[0] if source.port else left
-            boxes = equal(fields[slot.CT_TP_DST], source.port, boxes)[0] if source.port else boxes
+            boxes = left
+            if source.port:
+                boxes, _ = equal(fields[slot.CT_NW_PROTO], source.protocol, boxes)
+                boxes, _ = equal(fields[slot.CT_TP_DST], source.port, boxes)
             yield source.address, boxes
             left = subtract(left, boxes)
         yield vip, left

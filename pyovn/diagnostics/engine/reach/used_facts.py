@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import product
 from typing import TypeAlias
 
 from pyovn.diagnostics.engine.reach.exchange import Sending
@@ -14,7 +13,6 @@ from pyovn.diagnostics.engine.reach.packets import PacketSet
 from pyovn.diagnostics.engine.reach.space import TARGET, Box, divide
 from pyovn.diagnostics.engine.reach.values import INPORT, OUTPORT, Bits, cases
 from pyovn.diagnostics.engine.reach.walk import WalkContext
-from pyovn.diagnostics.model.database.fetch import present
 from pyovn.diagnostics.model.endpoints.lookup import ips_of
 from pyovn.diagnostics.model.network.addresses import text_of
 from pyovn.diagnostics.model.network.view import OUTWARD
@@ -30,10 +28,9 @@ def used_facts(sending: Sending, arrival: PacketSet) -> Iterator[UsedFact]:
     context = sending.walk.context
     yield from _of_sender(context, sending, arrival.boxes)
     for hop, name in arrival.assumed:
-        for port, (address, boxes) in product(
-            present(context.network.port(name)), _addresses(arrival, hop, arrival.boxes)
-        ):
-            yield machine_behind(context.network, address, port), boxes
+        if port := context.network.port(name):
+            for address, boxes in _addresses(arrival, hop, arrival.boxes):
+                yield machine_behind(context.network, address, port), boxes
     yield from ((fact, arrival.boxes) for fact in arrival.facts)
     if not context.answering and not arrival.is_echo_reply:
         yield from _of_receiver(context, sending.packets, arrival)
@@ -73,10 +70,11 @@ def _of_receiver(context: WalkContext, sent: PacketSet, arrival: PacketSet) -> I
     port = context.network.port_at(arrival.fields[OUTPORT])
     if port is None:
         return
-    for address, boxes in _addresses(
-        arrival, arrival.destination, divide(arrival.boxes, TARGET, context.receiver.portless)[0]
-    ):
+    for_addresses, _ = divide(arrival.boxes, TARGET, context.receiver.portless)
+    for address, boxes in _addresses(arrival, arrival.destination, for_addresses):
         if address not in ips_of(port) and (port.kind in OUTWARD or ips_of(port)):
             fact = machine_behind(network, address, port, is_implied=arrival.destination == sent.destination)
-            # The databases of another zone have its backends.
-            yield fact._replace(is_known=True) if port.kind == "remote" and not fact.is_implied else fact, boxes
+            if port.kind == "remote" and not fact.is_implied:
+                # The databases of another zone have its backends.
+                fact = fact._replace(is_known=True)
+            yield fact, boxes

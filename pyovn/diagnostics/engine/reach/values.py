@@ -2,6 +2,10 @@
 
 A packet's fields are a list, indexed by the constants in `pyovn.packet.slot`. Actions move bits between fields, so a
 condition on a register is always a condition on the original packet.
+
+For example, a set with every destination port has `(Piece(16, BitSource(PORT, 16), 0),)` in its field `tcp.dst`. After
+`reg2[0..15] = tcp.dst;`, the register holds that piece and 16 constant bits. A later match `reg2[0..15] == 80` calls
+`having`, which finds the piece's origin, and divides the boxes in the dimension `PORT`.
 """
 
 from __future__ import annotations
@@ -76,7 +80,7 @@ def join(parts: Iterable[tuple[Bits, int]]) -> Bits:
 def cut(value: Bits, offset: int, bits: int) -> Bits:
     """Extract a range of bits from a value."""
     if isinstance(value, int):
-        return value >> offset & (1 << bits) - 1
+        return (value >> offset) & ((1 << bits) - 1)
     if not offset and len(value) == 1 and value[0].bits == bits:
         return value
     parts: list[tuple[Bits, int]] = []
@@ -88,7 +92,7 @@ def cut(value: Bits, offset: int, bits: int) -> Bits:
             inner = first - start
             width = last - first
             if piece.origin is None:
-                parts.append((piece.at >> inner & (1 << width) - 1, width))
+                parts.append(((piece.at >> inner) & ((1 << width) - 1), width))
             else:
                 parts.append(((Piece(width, piece.origin, piece.at + inner),), width))
         start += piece.bits
@@ -102,14 +106,12 @@ def _put(value: Bits, width: int, offset: int, bits: int, new: Bits) -> Bits:
     if bits == width:
         return new
     if isinstance(value, int) and isinstance(new, int):
-        return value & ~((1 << bits) - 1 << offset) | new << offset
-    return join(
-        (
-            (cut(value, 0, offset), offset),
-            (new, bits),
-            (cut(value, offset + bits, width - offset - bits), width - offset - bits),
-        )
-    )
+        replaced = ((1 << bits) - 1) << offset
+        return (value & ~replaced) | (new << offset)
+    high_bits = width - offset - bits
+    low = cut(value, 0, offset)
+    high = cut(value, offset + bits, high_bits)
+    return join(((low, offset), (new, bits), (high, high_bits)))
 
 
 def read(fields: list[Bits], source: Subfield) -> Bits:
@@ -117,6 +119,7 @@ def read(fields: list[Bits], source: Subfield) -> Bits:
     field = source.field
     if field.parts == 1:
         return cut(fields[field.slot], field.shift + source.offset, source.bits)
+    # A wide register, such as xxreg0, consists of several 32-bit fields, the most significant first.
     number, offset = divmod(source.offset, 32)
     if offset + source.bits <= 32:
         return cut(fields[field.slot + field.parts - 1 - number], offset, source.bits)
@@ -131,6 +134,7 @@ def write(fields: list[Bits], target: Subfield, value: Bits) -> None:
         at = field.slot
         fields[at] = _put(fields[at], WIDTHS[at], field.shift + target.offset, target.bits, value)
         if at == slot.VLAN_TCI and field.bits < 16:
+            # Setting the VLAN's ID or priority also sets bit 12, which says that the frame has a tag.
             fields[at] = _put(fields[at], WIDTHS[at], 12, 1, 1)
         return
     number, offset = divmod(target.offset, 32)
@@ -166,7 +170,8 @@ def number_at(value: Bits, element: int) -> int:
         return value
     number = 0
     for bits, origin, at in reversed(value):
-        number = number << bits | (at if origin is None else origin.at(element) >> at & (1 << bits) - 1)
+        part = at if origin is None else (origin.at(element) >> at) & ((1 << bits) - 1)
+        number = (number << bits) | part
     return number
 
 
@@ -176,9 +181,8 @@ def number_in(value: Bits, packet: Sequence[int]) -> int:
         return value
     number = 0
     for bits, origin, at in reversed(value):
-        number = number << bits | (
-            at if origin is None else origin.at(packet[origin.dimension]) >> at & (1 << bits) - 1
-        )
+        part = at if origin is None else (origin.at(packet[origin.dimension]) >> at) & ((1 << bits) - 1)
+        number = (number << bits) | part
     return number
 
 
@@ -257,12 +261,24 @@ def is_chosen(value: Bits) -> bool:
 
 def looked_up(value: Bits, keys: Collection[int], boxes: list[Box]) -> tuple[list[tuple[int, list[Box]]], list[Box]]:
     """Split packets by the key that a value equals. Also returns the packets for which it equals no key."""
-    if not is_chosen(value):
-        found = list(cases(value, boxes)) if keys else []
-        others = [box for number, some in found if number not in keys for box in some] if keys else boxes
-        return [each for each in found if each[0] in keys], others
-    known, others = within(value, merge((key, key) for key in keys), boxes)
-    return [(key, some) for key in keys if known and (some := having(value, key, -1, known)[0])], others
+    hits: list[tuple[int, list[Box]]] = []
+    misses: list[Box] = []
+    if is_chosen(value):
+        # The value has too many numbers to list, so try each key.
+        known, misses = within(value, merge((key, key) for key in keys), boxes)
+        for key in keys if known else ():
+            with_key, _ = having(value, key, -1, known)
+            if with_key:
+                hits.append((key, with_key))
+        return hits, misses
+    if not keys:
+        return hits, boxes
+    for number, with_number in cases(value, boxes):
+        if number in keys:
+            hits.append((number, with_number))
+        else:
+            misses += with_number
+    return hits, misses
 
 
 def equal(one: Bits, other: Bits, boxes: list[Box]) -> Divided:
@@ -281,5 +297,10 @@ def same_host(one: Bits, other: Bits, boxes: list[Box]) -> Divided:
     """Like `equal`, for chassis numbers. A sender and its target can be on the same chassis."""
     if one == other or isinstance(one, int) or isinstance(other, int):
         return equal(one, other, boxes)
-    pairs = [having(other, host, -1, some) for host, some in cases(one, boxes)]
-    return [box for inside, _ in pairs for box in inside], [box for _, outside in pairs for box in outside]
+    same: list[Box] = []
+    different: list[Box] = []
+    for host, on_host in cases(one, boxes):
+        inside, outside = having(other, host, -1, on_host)
+        same += inside
+        different += outside
+    return same, different

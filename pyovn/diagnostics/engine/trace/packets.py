@@ -58,7 +58,8 @@ def _nd_ns(packet: PacketFields) -> None:
     packet[slot.NW_TTL] = ttl
     packet[slot.ND_TARGET] = target
     packet[slot.IPV6_DST] = solicited_node(target)
-    packet[slot.ETH_DST] = 0x333300000000 | packet[slot.IPV6_DST] & 0xFFFFFFFF
+    # The MAC address of an IPv6 group is 33:33, followed by the group's last four bytes.
+    packet[slot.ETH_DST] = 0x333300000000 | (packet[slot.IPV6_DST] & 0xFFFFFFFF)
     packet[slot.ARP_SHA] = packet[slot.ETH_SRC]
     packet[slot.ARP_THA] = 0
 

@@ -1,4 +1,9 @@
-"""Opens connections in a twin, and reports how far each of their first packets gets."""
+"""Opens connections in a twin, and reports how far each of their first packets gets.
+
+For TCP from vm1 on host1 to vm2 on host2, vm1 asks for its next hop, and sends a SYN. If that arrives, vm2 replies, and
+then each sends one more segment. The `Outcome` has a `PacketTrace` for each of the four, the first with the path
+`("vm1", "host1", "host2", "vm2")`. A lost packet ends the list, and its path ends where it was last seen.
+"""
 
 from __future__ import annotations
 
@@ -143,22 +148,29 @@ class _Attempt:
             self._traces.append(PacketTrace(packet, (name,), unresolved=hop and hop.address))
             return None
         self._site.path.clear()
-        if arrival := self._deliver(sender, packet, mac, MAX_ROUTERS):
-            self._traces.append(
-                PacketTrace(packet, (name, *self._site.path, arrival.machine.identity.name), arrival.packet)
-            )
+        arrival = self._deliver(sender, packet, mac, MAX_ROUTERS)
+        path = (name, *self._site.path)
+        if arrival:
+            self._traces.append(PacketTrace(packet, (*path, arrival.machine.identity.name), arrival.packet))
         else:
-            self._traces.append(PacketTrace(packet, (name, *self._site.path)))
+            self._traces.append(PacketTrace(packet, path))
         return arrival
 
     def _deliver(self, sender: Machine, packet: Packet, mac: int, routers_left: int) -> _Arrival | None:
+        """Send one frame, and follow it through the physical routers until a machine accepts it."""
         for machine in self._site.machines:
             machine.frames.clear()
         sender.send(packet.frame(sender.identity.mac, mac))
         self._site.run(WAIT_S, lambda: any(map(self._is_accepted, self._arrivals(packet))))
         arrivals = list(self._arrivals(packet))
-        forwarded = (self._forward(arrival, routers_left - 1) for arrival in arrivals if routers_left)
-        return next(filter(self._is_accepted, arrivals), None) or next(filter(None, forwarded), None)
+        for arrival in arrivals:
+            if self._is_accepted(arrival):
+                return arrival
+        if routers_left:
+            for arrival in arrivals:
+                if behind_router := self._forward(arrival, routers_left - 1):
+                    return behind_router
+        return None
 
     def _forward(self, arrival: _Arrival, routers_left: int) -> _Arrival | None:
         for identity, hop in self._behavior.forwards(arrival.machine.identity, arrival.packet):
@@ -172,7 +184,9 @@ class _Attempt:
 
     def _resolve(self, machine: Machine, hop: NextHop) -> int | None:
         if hop.address not in machine.neighbors:
-            machine.send(Neighbor(self._request.is_ipv6, True, machine.identity.mac, hop.asker, hop.address).frame())
+            mac = machine.identity.mac
+            question = Neighbor(self._request.is_ipv6, is_request=True, mac=mac, ip=hop.asker, other_ip=hop.address)
+            machine.send(question.frame())
             self._site.run(WAIT_S, lambda: hop.address in machine.neighbors)
         return machine.neighbors.get(hop.address)
 
@@ -186,6 +200,7 @@ class _Attempt:
 
     def _is_accepted(self, arrival: _Arrival) -> bool:
         machine, packet, _ = arrival
-        if packet.step % 2:
+        is_from_server = packet.step % 2 == 1
+        if is_from_server:
             return machine is self._site.machines[0] and packet.destination == self._request.source
         return packet.source != packet.destination and self._behavior.serves(machine.identity, packet)

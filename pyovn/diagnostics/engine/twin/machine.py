@@ -47,9 +47,12 @@ class Machine:
     def receive(self, frame: bytes) -> None:
         header = ethernet.parse(frame)
         own = self.identity
-        if (header.vlan or 0) & 0xFFF != own.attachment.vlan or not (
-            header.dst >> MULTICAST_BIT & 1 or own.has_mac(header.dst)
-        ):
+        # The tag's upper bits have the priority.
+        vlan_id = (header.vlan or 0) & 0xFFF
+        if vlan_id != own.attachment.vlan:
+            return
+        is_multicast = (header.dst >> MULTICAST_BIT) & 1
+        if not is_multicast and not own.has_mac(header.dst):
             return
         message = neighbor_in(frame)
         if message is None:

@@ -67,11 +67,13 @@ class Packet(NamedTuple):
             return b"".join(port.to_bytes(2) for port in ports) + bytes(8) + MARK
         if self.protocol != ICMP:
             return MARK
+        # The identifier is the upper half of the header's second word, and the sequence number 0 its lower half.
+        identifier = self.source_port << 16
         if self.is_ipv6:
-            return icmp6.build(
-                icmp6.Icmp6(icmp6.ECHO_REPLY if self.step else icmp6.ECHO_REQUEST, 0, ports[0] << 16, MARK), *addresses
-            )
-        return icmp4.build(icmp4.Icmp4(icmp4.ECHO_REPLY if self.step else icmp4.ECHO_REQUEST, 0, ports[0] << 16, MARK))
+            kind = icmp6.ECHO_REPLY if self.step else icmp6.ECHO_REQUEST
+            return icmp6.build(icmp6.Icmp6(kind, 0, identifier, MARK), *addresses)
+        kind = icmp4.ECHO_REPLY if self.step else icmp4.ECHO_REQUEST
+        return icmp4.build(icmp4.Icmp4(kind, 0, identifier, MARK))
 
 
 def packet_in(frame: bytes, like: Packet) -> Packet | None:
@@ -81,9 +83,8 @@ def packet_in(frame: bytes, like: Packet) -> Packet | None:
         packet = ipv6.parse(header.payload) if like.is_ipv6 else ipv4.parse(header.payload)
     except Malformed:
         return None
-    if MARK not in packet.payload or packet.proto != (
-        ICMPV6 if like.is_ipv6 and like.protocol == ICMP else like.protocol
-    ):
+    protocol = ICMPV6 if like.is_ipv6 and like.protocol == ICMP else like.protocol
+    if MARK not in packet.payload or packet.proto != protocol:
         return None
     found = like._replace(source=packet.src, destination=packet.dst)
     if like.protocol == ICMP:
@@ -117,12 +118,10 @@ class Neighbor(NamedTuple):
             flow[slot.ARP_SHA], flow[slot.NW_SRC], flow[slot.NW_DST] = self.mac, self.ip, self.other_ip
             flow[slot.ARP_THA] = 0 if self.is_request else destination_mac
             return compose(flow)
-        flow[slot.ETH_TYPE], flow[slot.NW_PROTO], flow[slot.NW_TTL], flow[slot.IPV6_SRC] = (
-            ETH_IPV6,
-            ICMPV6,
-            255,
-            self.ip,
-        )
+        flow[slot.ETH_TYPE] = ETH_IPV6
+        flow[slot.NW_PROTO] = ICMPV6
+        flow[slot.NW_TTL] = 255
+        flow[slot.IPV6_SRC] = self.ip
         if self.is_request:
             group = self.other_ip & _LOW_BITS
             flow[slot.ETH_DST] = _IPV6_MULTICAST_MAC | group

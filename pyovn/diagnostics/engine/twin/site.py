@@ -38,10 +38,14 @@ class _Segment:
         self._learned: dict[tuple[bytes, bytes], Receive] = {}
 
     def receivers(self, sender: Receive, frame: bytes) -> list[Receive]:
-        tag = frame[12:16] if frame[12:14] == b"\x81\x00" else b""
-        self._learned[tag, frame[6:12]] = sender
-        known = self._learned.get((tag, frame[:6]))
-        return [end for end in ([known] if known and not self.floods else self.ends) if end is not sender]
+        destination = frame[:6]
+        source = frame[6:12]
+        has_vlan_tag = frame[12:14] == b"\x81\x00"
+        tag = frame[12:16] if has_vlan_tag else b""
+        self._learned[tag, source] = sender
+        known = self._learned.get((tag, destination))
+        ends = [known] if known and not self.floods else self.ends
+        return [end for end in ends if end is not sender]
 
 
 class Site:
@@ -124,22 +128,20 @@ class Site:
         assert port.chassis is not None
         encaps = self._store.rows(sb.Chassis)[port.chassis].encaps
         own = as_address(self._store.rows(sb.Encap)[encaps[0]].ip)
-        header = (_VXLAN_FLAGS | self._store.rows(sb.DatapathBinding)[port.datapath].tunnel_key << 8).to_bytes(8)
+        # The VXLAN header has one byte of flags, and the network identifier before its last byte.
+        vni = self._store.rows(sb.DatapathBinding)[port.datapath].tunnel_key
+        header = (_VXLAN_FLAGS | (vni << 8)).to_bytes(8)
         self._vteps[int(own), header] = receive
 
         def send(frame: bytes) -> None:
-            owners = {row.chassis for row in self._ports.values() if int.from_bytes(frame[:6]) in macs_in(row.mac)}
-            for host in [host for uuid, host in self._hosts.items() if uuid in owners] or self._hosts.values():
+            destination = int.from_bytes(frame[:6])
+            owners = {row.chassis for row in self._ports.values() if destination in macs_in(row.mac)}
+            hosts = [host for uuid, host in self._hosts.items() if uuid in owners]
+            for host in hosts or self._hosts.values():
                 self._note(frame, port.logical_port)
                 for address in _endpoints(host, own.version)[:1]:
-                    self._in_flight.append(
-                        partial(
-                            self._enter,
-                            host,
-                            None,
-                            Datagram(int(own), address, own.version, VXLAN_PORT, header + frame),
-                        )
-                    )
+                    datagram = Datagram(int(own), address, own.version, VXLAN_PORT, header + frame)
+                    self._in_flight.append(partial(self._enter, host, None, datagram))
 
         return send
 
@@ -169,14 +171,8 @@ class Site:
             if packet.remote in _endpoints(far, packet.family):
                 self._note(packet.payload, host.name, far.name)
                 source = packet.local or _endpoints(host, packet.family)[0]
-                self._in_flight.append(
-                    partial(
-                        self._enter,
-                        far,
-                        None,
-                        Datagram(source, packet.remote, packet.family, packet.port, packet.payload),
-                    )
-                )
+                datagram = Datagram(source, packet.remote, packet.family, packet.port, packet.payload)
+                self._in_flight.append(partial(self._enter, far, None, datagram))
 
     def run(self, seconds: float, is_done: Callable[[], bool]) -> None:
         """Run for some time, or until nothing is in flight and `is_done` holds. Raises `NoTwin`."""

@@ -1,5 +1,8 @@
 """Finds the traffic that depends on an IP or MAC address which has two owners on one physical network.
 
+For example, the routers r1 and r2 both have gateway ports on physnet, and both have a NAT rule for 192.0.2.50. Either
+may answer an ARP request first, so the packets for that address get a doubt that names the two routers.
+
 `catalogue/addresses.py` has the rule. Addresses are counted first, because finding their owners takes a request for
 each router. `duplicates.py` covers two ports of one logical switch.
 """
@@ -9,6 +12,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 from itertools import chain
+from typing import NamedTuple
 
 from pyovn.catalogue.addresses import SHARED, Owner, rivals, two_owners
 from pyovn.catalogue.fault import Fault, doubt
@@ -33,24 +37,40 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
 
 
+class _Contested(NamedTuple):
+    address: int
+    sentence: str
+    """Names two of its owners."""
+
+
+class _Claim(NamedTuple):
+    """A router has an address on a port, in a NAT rule, or as a VIP for which it answers ARP or ND."""
+
+    router: str
+    """The UUID of its northbound row."""
+    vm: str | None = None
+    """The VM, if the address is a distributed floating IP."""
+
+
 def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
     """The packets on a physical network that have a contested address, each set with a sentence that names
     its owners.
     """
     ipv6 = journey.sent.ipv6
     for step in journey.steps:
-        if not step.datapath.is_router:
-            for segment in map(network.segment, network.localnets(step.datapath.uuid)):
-                for address, sentence in _contested_ips(network, step.datapath.uuid, segment, ipv6):
-                    yield doubt(
-                        sentence, equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], address, step.boxes)[0]
-                    )
-                for mac, sentence in _contested_macs(network, segment):
-                    # The source address counts too, because replies are sent to it.
-                    yield from (
-                        doubt(sentence, equal(step.fields[at], mac, step.boxes)[0])
-                        for at in (slot.ETH_SRC, slot.ETH_DST)
-                    )
+        if step.datapath.is_router:
+            continue
+        destination = step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST]
+        for localnet in network.localnets(step.datapath.uuid):
+            segment = network.segment(localnet)
+            for ip in _contested_ips(network, step.datapath.uuid, segment, ipv6):
+                boxes, _ = equal(destination, ip.address, step.boxes)
+                yield doubt(ip.sentence, boxes)
+            for mac in _contested_macs(network, segment):
+                # The source address counts too, because replies are sent to it.
+                for field in (slot.ETH_SRC, slot.ETH_DST):
+                    boxes, _ = equal(step.fields[field], mac.address, step.boxes)
+                    yield doubt(mac.sentence, boxes)
 
 
 def _switches_on(network: ReadNetwork, segment: Segment) -> list[str]:
@@ -58,7 +78,7 @@ def _switches_on(network: ReadNetwork, segment: Segment) -> list[str]:
 
 
 @remembered
-def _contested_ips(network: ReadNetwork, switch: str, segment: Segment, ipv6: bool) -> list[tuple[int, str]]:
+def _contested_ips(network: ReadNetwork, switch: str, segment: Segment, ipv6: bool) -> list[_Contested]:
     """The contested ones among the addresses of a physical network's VMs, and those in the subnets of a switch's
     gateway ports.
     """
@@ -68,11 +88,17 @@ def _contested_ips(network: ReadNetwork, switch: str, segment: Segment, ipv6: bo
         return []
     found = []
     for text, claims in _claims_of_routers(network).items():
-        address = parse_address(text) if text in vms or len(claims) > 1 else None
-        if address is None or address.ipv6 != ipv6 or not (text in vms or on_link.has(address.ip)):
+        is_of_vm = text in vms
+        if not is_of_vm and len(claims) < 2:
             continue
-        if pair := rivals([*vms.get(text, ()), *_answering(network, segment, address, claims)]):
-            found.append((address.ip, two_owners(text, *pair)))
+        address = parse_address(text)
+        if address is None or address.ipv6 != ipv6:
+            continue
+        if not is_of_vm and not on_link.has(address.ip):
+            continue
+        owners = [*vms.get(text, ()), *_answering(network, segment, address, claims)]
+        if pair := rivals(owners):
+            found.append(_Contested(address.ip, two_owners(text, *pair)))
     return found
 
 
@@ -95,55 +121,63 @@ def _running_vms(network: ReadNetwork, segment: Segment) -> Iterator[tuple[Logic
 
 
 @remembered
-def _claims_of_routers(network: ReadNetwork) -> dict[str, set[tuple[str, str]]]:
-    """The routers that have each address on a port, in a NAT rule, or as a VIP for which they answer ARP or ND.
-
-    Each comes with the VM of a distributed floating IP, or else with "".
-    """
+def _claims_of_routers(network: ReadNetwork) -> dict[str, set[_Claim]]:
+    """The claims for each address."""
     northbound = network.northbound
-    claims = dict[str, set[tuple[str, str]]]()
     rules = northbound.where(nb.NAT)
-    vms: dict[str, str] = {row.uuid: row.logical_port for row in rules if row.external_mac and row.logical_port}
-    texts: dict[str, tuple[str, ...]] = {
-        row.uuid: row.networks for row in northbound.where(nb.LogicalRouterPort, columns="networks")
-    }
-    texts |= {row.uuid: (row.external_ip,) for row in rules}
+    addresses_of_row: dict[str, tuple[str, ...]] = {}
+    vm_of_rule: dict[str, str] = {}
+    for port in northbound.where(nb.LogicalRouterPort, columns="networks"):
+        addresses_of_row[port.uuid] = port.networks
+    for rule in rules:
+        addresses_of_row[rule.uuid] = (rule.external_ip,)
+        if rule.external_mac and rule.logical_port:
+            vm_of_rule[rule.uuid] = rule.logical_port
+
+    claims: dict[str, set[_Claim]] = {}
     for router in northbound.where(nb.LogicalRouter, columns="nat ports"):
         for uuid in chain[str](router.nat, router.ports):
-            for text in texts[uuid]:
-                claims.setdefault(plain_address(text.partition("/")[0]), set()).add((router.uuid, vms.get(uuid, "")))
-    routers = (each for each in map(datapath_of, network.southbound.where(sb.DatapathBinding)) if each.is_router)
-    by_set = {set_name(router.key, ipv6=ipv6): router.northbound for router in routers for ipv6 in (False, True)}
-    for row in network.southbound.among(sb.AddressSet, "name", list(by_set)):
+            for text in addresses_of_row[uuid]:
+                address = plain_address(text.partition("/")[0])
+                claims.setdefault(address, set()).add(_Claim(router.uuid, vm_of_rule.get(uuid)))
+
+    # ovn-northd lists each router's VIPs in two address sets, which are faster to read than all load balancers.
+    router_of_set = {}
+    for datapath in map(datapath_of, network.southbound.where(sb.DatapathBinding)):
+        if datapath.is_router:
+            for ipv6 in (False, True):
+                router_of_set[set_name(datapath.key, ipv6=ipv6)] = datapath.northbound
+    for row in network.southbound.among(sb.AddressSet, "name", list(router_of_set)):
         for text in row.addresses:
-            claims.setdefault(plain_address(text), set()).add((by_set[row.name], ""))
+            claims.setdefault(plain_address(text), set()).add(_Claim(router_of_set[row.name]))
     return claims
 
 
 @remembered
 def routers_by_address(network: ReadNetwork) -> dict[str, set[str]]:
-    return {address: {router for router, _ in claims} for address, claims in _claims_of_routers(network).items()}
+    return {address: {claim.router for claim in claims} for address, claims in _claims_of_routers(network).items()}
 
 
-def _answering(
-    network: ReadNetwork, segment: Segment, address: PortAddress, claims: set[tuple[str, str]]
-) -> Iterator[Owner]:
+def _answering(network: ReadNetwork, segment: Segment, address: PortAddress, claims: set[_Claim]) -> Iterator[Owner]:
     """The routers and floating IPs among the `claims` for an address that answer for it on a physical network."""
     for switch in _switches_on(network, segment):
-        for port, own in network.routers(switch):
+        for port, port_address in network.routers(switch):
             router = network.datapath(port.datapath)
-            vms = {vm for uuid, vm in claims if uuid == router.northbound and own.covers(address)}
-            if not vms or (has_gateway(port) and not _is_live_gateway(network, port)):
+            own_claims = [claim for claim in claims if claim.router == router.northbound]
+            if not own_claims or not port_address.covers(address):
                 continue
-            is_distributed = is_gateway_port(port)
-            if is_distributed:
-                yield from (_floating_ip(network, address, vm) for vm in vms if vm)
-            if "" in vms or not is_distributed:
-                yield Owner(
-                    f"router {called(router)}",
-                    router.uuid if is_distributed else SHARED,
-                    switch if own.ip == address.ip else "",
-                )
+            if has_gateway(port) and not _is_live_gateway(network, port):
+                continue
+            title = f"router {called(router)}"
+            switch_of_port = switch if port_address.ip == address.ip else ""
+            if not is_gateway_port(port):
+                yield Owner(title, SHARED, switch_of_port)
+                continue
+            # A distributed floating IP is answered on its VM's host, and any other address on the gateway.
+            for vm in {claim.vm for claim in own_claims if claim.vm}:
+                yield _floating_ip(network, address, vm)
+            if any(claim.vm is None for claim in own_claims):
+                yield Owner(title, router.uuid, switch_of_port)
 
 
 def _floating_ip(network: ReadNetwork, address: PortAddress, vm: str) -> Owner:
@@ -151,17 +185,24 @@ def _floating_ip(network: ReadNetwork, address: PortAddress, vm: str) -> Owner:
 
 
 @remembered
-def _contested_macs(network: ReadNetwork, segment: Segment) -> list[tuple[int, str]]:
+def _contested_macs(network: ReadNetwork, segment: Segment) -> list[_Contested]:
     """The MAC addresses that two hosts may use, unless two ports of one logical switch have them."""
-    counts = Counter(
-        mac for each in attachments(network, segment) for first, last in each.macs for mac in range(first, last + 1)
-    )
+    counts = Counter[int]()
+    for attachment in attachments(network, segment):
+        for first, last in attachment.macs:
+            counts.update(range(first, last + 1))
     counts.update(external_macs(network))
     owners: dict[int, list[Owner]] = {mac: [] for mac, count in counts.items() if count > 1}
-    if owners:
-        for mac, owner in _owners(network, segment):
-            owners.get(mac, []).append(owner)
-    return [(mac, two_owners(format_mac(mac), *pair)) for mac, some in sorted(owners.items()) if (pair := rivals(some))]
+    if not owners:
+        return []
+    for mac, owner in _owners(network, segment):
+        if mac in owners:
+            owners[mac].append(owner)
+    found = []
+    for mac in sorted(owners):
+        if pair := rivals(owners[mac]):
+            found.append(_Contested(mac, two_owners(format_mac(mac), *pair)))
+    return found
 
 
 def _owners(network: ReadNetwork, segment: Segment) -> Iterator[tuple[int, Owner]]:
@@ -171,11 +212,9 @@ def _owners(network: ReadNetwork, segment: Segment) -> Iterator[tuple[int, Owner
     for vm, owner in _running_vms(network, segment):
         yield from ((mac, owner) for mac in macs_in(vm.addresses))
     for switch in _switches_on(network, segment):
-        for port in (
-            each
-            for each in dict.fromkeys(port for port, _ in network.routers(switch))
-            if _is_live_gateway(network, each)
-        ):
+        for port in dict.fromkeys(port for port, _ in network.routers(switch)):
+            if not _is_live_gateway(network, port):
+                continue
             place = PortOptions.l3gateway_chassis(port.options) or port.name
             yield mac_in(port.addresses), Owner(f"router {called(network.datapath(port.datapath))}", place, switch)
             for floating in _floating_ips(network, port):

@@ -54,9 +54,10 @@ def duplicates_on(network: ReadNetwork, journey: Journey) -> Iterator[tuple[Dupl
     sent = journey.sent
     if journey.next_hop is not None:
         for duplicate in _duplicates(network, sent.datapath.uuid):
-            if duplicate.ipv6 == sent.ipv6 and (
-                boxes := equal(journey.next_hop or 0, duplicate.address, sent.boxes)[0]
-            ):
+            if duplicate.ipv6 != sent.ipv6:
+                continue
+            boxes, _ = equal(journey.next_hop or 0, duplicate.address, sent.boxes)
+            if boxes:
                 yield duplicate, boxes
     for step in journey.steps:
         switch = _switch_of(network, step)
@@ -88,34 +89,51 @@ def _affected(network: ReadNetwork, duplicate: Duplicate, step: Step, *, ipv6: b
     entries = _entries(network, duplicate.ports[0].datapath)
     listed = [each for port in duplicate.ports for each in addresses_in(entries[port.name]) if each.ipv6 == ipv6]
     macs = merge((each.mac, each.mac) for each in listed if each.ip == duplicate.address)
-    others = merge((each.ip, each.ip) for each in listed if each.ip != duplicate.address)
-    return within(
-        fields[slot.IPV6_DST if ipv6 else slot.NW_DST], others, within(fields[slot.ETH_DST], macs, step.boxes)[0]
-    )[1]
+    other_ips = merge((each.ip, each.ip) for each in listed if each.ip != duplicate.address)
+    to_either_port, _ = within(fields[slot.ETH_DST], macs, step.boxes)
+    # A packet for another address of these ports has not used the duplicate one to find its MAC address.
+    _, affected = within(fields[slot.IPV6_DST if ipv6 else slot.NW_DST], other_ips, to_either_port)
+    return affected
+
+
+class _Address(NamedTuple):
+    number: int
+    ipv6: bool | None
+    """The family of an IP address; None for a MAC address."""
+
+    def __str__(self) -> str:
+        return format_mac(self.number) if self.ipv6 is None else text_of(self.number, ipv6=self.ipv6)
 
 
 @remembered
 def _duplicates(network: ReadNetwork, switch: str) -> list[Duplicate]:
-    owners: dict[tuple[int, bool | None], list[str]] = {}
+    """The duplicate addresses of a switch, with the IP addresses first."""
+    owners: dict[_Address, list[str]] = {}
     for name, entries in _entries(network, switch).items():
-        for key in _addresses(entries):
-            owners.setdefault(key, []).append(name)
-    shared = {key: filter(None, map(network.port, names)) for key, names in owners.items() if len(names) > 1}
+        for address in _addresses(entries):
+            owners.setdefault(address, []).append(name)
+
     found = []
-    for (address, ipv6), pair in ((key, pair) for key, ports in shared.items() for pair in combinations(ports, 2)):
-        text = format_mac(address) if ipv6 is None else text_of(address, ipv6=ipv6)
-        one, other = (_holder(network, port) for port in pair)
-        if faults := tuple(filter(None, (duplicate_fault(text, one, other), duplicate_fault(text, other, one)))):
-            found.append(Duplicate(pair, address, ipv6, one.is_enabled and other.is_enabled, faults))
+    for address, names in owners.items():
+        if len(names) < 2:
+            continue
+        ports = filter(None, map(network.port, names))
+        for pair in combinations(ports, 2):
+            one = _holder(network, pair[0])
+            other = _holder(network, pair[1])
+            both_ways = duplicate_fault(str(address), one, other), duplicate_fault(str(address), other, one)
+            if faults := tuple(filter(None, both_ways)):
+                is_routed = one.is_enabled and other.is_enabled
+                found.append(Duplicate(pair, address.number, address.ipv6, is_routed, faults))
     return sorted(found, key=lambda each: (each.ipv6 is None, each.sentence))
 
 
 @lru_cache(maxsize=1 << 14)
-def _addresses(entries: tuple[str, ...]) -> frozenset[tuple[int, bool | None]]:
-    """The `address` and `ipv6` of each `Duplicate` that a port with these `addresses` could have."""
-    return frozenset(
-        {*((each.ip, each.ipv6) for each in addresses_in(entries)), *((mac, None) for mac in macs_in(entries))}
-    )
+def _addresses(entries: tuple[str, ...]) -> frozenset[_Address]:
+    """The IP and MAC addresses in a port's column `addresses`."""
+    ips = [_Address(address.ip, address.ipv6) for address in addresses_in(entries)]
+    macs = [_Address(mac, None) for mac in macs_in(entries)]
+    return frozenset(ips + macs)
 
 
 @remembered

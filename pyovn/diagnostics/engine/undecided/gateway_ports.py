@@ -39,26 +39,32 @@ def doubtful_router_ports(network: ReadNetwork, journey: Journey) -> Iterator[Fa
             )
 
 
-def _tiny_mtu(network: ReadNetwork, port: LogicalPort) -> str:
-    row = (
-        network.northbound.named(nb.LogicalRouterPort, port.name) if network.datapath(port.datapath).is_router else None
-    )
+def _router_port_row(network: ReadNetwork, port: LogicalPort) -> nb.LogicalRouterPort | None:
+    if not network.datapath(port.datapath).is_router:
+        return None
+    return network.northbound.named(nb.LogicalRouterPort, port.name)
+
+
+def _tiny_mtu(network: ReadNetwork, port: LogicalPort) -> str | None:
+    row = _router_port_row(network, port)
+    if row is None:
+        return None
     # ovn-northd also applies a value below the setting's range.
-    mtu = whole_number(row.options.get(RouterPortOptions.gateway_mtu, "")) if row else 0
-    return f"{port.name} has gateway_mtu={mtu}, which even a ping may exceed" if 0 < mtu < SMALL_PACKET else ""
+    mtu = whole_number(row.options.get(RouterPortOptions.gateway_mtu, ""))
+    if not 0 < mtu < SMALL_PACKET:
+        return None
+    return f"{port.name} has gateway_mtu={mtu}, which even a ping may exceed"
 
 
-def _in_several_routers(network: ReadNetwork, port: LogicalPort) -> str:
-    row = (
-        network.northbound.named(nb.LogicalRouterPort, port.name) if network.datapath(port.datapath).is_router else None
-    )
-    routers = network.northbound.where(nb.LogicalRouter, "ports", row.uuid, columns="name") if row else []
+def _in_several_routers(network: ReadNetwork, port: LogicalPort) -> str | None:
+    row = _router_port_row(network, port)
+    if row is None:
+        return None
+    routers = network.northbound.where(nb.LogicalRouter, "ports", row.uuid, columns="name")
     if len(routers) < 2:
-        return ""
-    return (
-        f"{port.name} is in the routers {some_of(sorted(each.name for each in routers))}, and it is undefined which "
-        "of them gets it"
-    )
+        return None
+    names = some_of(sorted(router.name for router in routers))
+    return f"{port.name} is in the routers {names}, and it is undefined which of them gets it"
 
 
 def _lacks_gateway(network: ReadNetwork, side: LogicalPort, port: LogicalPort) -> bool:

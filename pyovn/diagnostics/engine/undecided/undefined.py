@@ -8,7 +8,7 @@ from pyovn.catalogue.fault import Fate, Fault, doubt
 from pyovn.catalogue.upstream import Difference, runs_upstream
 from pyovn.diagnostics.engine.reach.conjuncts import conjuncts
 from pyovn.diagnostics.engine.reach.exchange import Journey
-from pyovn.diagnostics.engine.reach.space import intersect
+from pyovn.diagnostics.engine.reach.space import Box, intersect
 from pyovn.diagnostics.engine.reach.steps import marked_ports
 from pyovn.diagnostics.engine.reach.ties import Tie, decision_of
 from pyovn.diagnostics.engine.reach.values import HOST, INPORT, OUTPORT, cases
@@ -181,18 +181,22 @@ def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Faul
 
     Only pyovn's ovn-controller gives them the tunnels.
     """
-    steps = [
-        each for each in journey.steps if not each.datapath.is_router and network.ports(each.datapath.uuid, "remote")
-    ]
-    ends = ((step, network.port_at(step.fields[at])) for step in steps for at in (INPORT, OUTPORT))
-    crossing = [box for step, port in ends if port and port.kind in ("remote", JOINED) for box in step.boxes]
-    if crossing:
-        for step in steps:
-            for host, boxes in cases(step.fields[HOST], intersect(step.boxes, crossing)):
-                if (
-                    (chassis := network.chassis(host))
-                    and runs_upstream(chassis)
-                    and not ChassisConfig.is_interconn(chassis.other_config)
-                ):
-                    fact = f"{chassis.name} lacks external_ids:ovn-is-interconn=true"
-                    yield doubt(f"{fact}, and {Difference.INTERCONNECTION.sentence}", boxes)
+    on_transit_switches = []
+    crossing: list[Box] = []
+    for step in journey.steps:
+        if step.datapath.is_router or not network.ports(step.datapath.uuid, "remote"):
+            continue
+        on_transit_switches.append(step)
+        for field in (INPORT, OUTPORT):
+            port = network.port_at(step.fields[field])
+            if port and port.kind in ("remote", JOINED):
+                crossing += step.boxes
+    if not crossing:
+        return
+
+    for step in on_transit_switches:
+        for host, boxes in cases(step.fields[HOST], intersect(step.boxes, crossing)):
+            chassis = network.chassis(host)
+            if chassis and runs_upstream(chassis) and not ChassisConfig.is_interconn(chassis.other_config):
+                fact = f"{chassis.name} lacks external_ids:ovn-is-interconn=true"
+                yield doubt(f"{fact}, and {Difference.INTERCONNECTION.sentence}", boxes)

@@ -74,19 +74,16 @@ class Parts:
         """
         for place in self.places.values():
             if place.kind == "router":
-                yield Group(
-                    place.id,
-                    "router",
-                    place.title,
-                    (place, *(each for each in self._near[place.id] if each.id in self._private)),
-                )
+                switches = [neighbor for neighbor in self._near[place.id] if neighbor.id in self._private]
+                yield Group(place.id, "router", place.title, (place, *switches))
             elif place.kind == "switch" and place.id not in self._private:
                 yield alone(place)
 
     def _has_one_router(self, place: Element) -> bool:
-        return place.kind == "switch" and [each.kind for each in self._near[place.id] if each.kind != "switch"] == [
-            "router"
-        ]
+        if place.kind != "switch":
+            return False
+        other_kinds = [neighbor.kind for neighbor in self._near[place.id] if neighbor.kind != "switch"]
+        return other_kinds == ["router"]
 
     def _by_host(self) -> Iterator[Group]:
         return (alone(place) for place in self.places.values() if place.kind == "host")
@@ -94,15 +91,12 @@ class Parts:
     def _by_owner(self, by: str) -> Iterator[Group]:
         owned = defaultdict[str, dict[str, list[ShownPort]]](dict)
         for port, switch in self.ports:
-            if owner := port.project if by == "project" else port.namespace:
+            owner = port.project if by == "project" else port.namespace
+            if owner:
                 owned[owner].setdefault(switch, []).append(port)
         for owner in sorted(owned, key=natural):
-            yield Group(
-                owner,
-                by,
-                owner,
-                tuple(self.places[ref]._replace(ports=tuple(ports)) for ref, ports in owned[owner].items()),
-            )
+            switches = [self.places[ref]._replace(ports=tuple(ports)) for ref, ports in owned[owner].items()]
+            yield Group(owner, by, owner, tuple(switches))
 
     def around(self, members: Sequence[Element], pinned: Iterable[str] = ()) -> Picture:
         """The picture of the boxes `members` with their surroundings: the routers of their switches, the switches and

@@ -1,12 +1,22 @@
 """Computes the positions of a picture's boxes, and of the lines (wires) that show their links.
 
 Each box is drawn above its children, and each subtree fills a rectangle. Rectangles are packed into rows, and the wire
-to the lower rows runs along their left side. So the wires of a tree never cross.
+to the lower rows runs along their left side. So the wires of a tree never cross. A router with five switches, of which
+three fit into a row, is drawn as:
+
+             router
+    ┌──┬───────┼───────┐
+    │ sw1     sw2     sw3
+    └──┬───────┐
+      sw4     sw5
+
+`_blocks` computes the sizes of the rectangles from the leaves up, and `_boxes` their positions from the roots down.
+`map/topology.py` arranges the same trees in another way, as small cards that fit into a browser's window.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from math import ceil, sqrt
 from typing import NamedTuple
 from unicodedata import east_asian_width
@@ -76,13 +86,26 @@ class Drawing(NamedTuple):
     height: int
 
 
+class _Size(NamedTuple):
+    width: int
+    height: int
+
+
+class _Corner(NamedTuple):
+    """The top left corner of the rectangle of a box's subtree."""
+
+    ref: str
+    x: int
+    y: int
+
+
 class _Block(NamedTuple):
-    """The bounding rectangle of a subtree."""
+    """A rectangle with subtrees in it."""
 
     width: int
     height: int
-    inner: tuple[tuple[str, int, int], ...]
-    """The children, with the corners of their rectangles."""
+    inner: tuple[_Corner, ...]
+    """The subtrees' positions, relative to this rectangle."""
 
 
 def draw(picture: Picture, *, names_vms: bool = False) -> Drawing:
@@ -99,25 +122,28 @@ def draw(picture: Picture, *, names_vms: bool = False) -> Drawing:
     headings = list[tuple[str, int]]()
     y = 0
     width = MIN_WIDTH
-    for heading, places, shown in (("Network", network, limit), ("Hosts", hosts, host_limit)):
+    for heading, places, max_lines in (("Network", network, limit), ("Hosts", hosts, host_limit)):
         if not places:
             continue
         headings.append((heading, y + HEADING * 2 // 3))
         forest = trees(places, picture.links)
-        listed = {ref: tuple(lines(place, shown)) for ref, place in forest.places.items()}
+        listed = {ref: tuple(lines(place, max_lines)) for ref, place in forest.places.items()}
         sizes = {ref: _size(forest.places[ref], listed[ref]) for ref in listed}
         blocks = _blocks(forest, sizes)
+
+        roots = {ref: blocks[ref] for ref in forest.roots}
+        widest_tree = max(block.width for block in roots.values())
         # The hosts may use the full width of the logical network above them.
-        room = max(width, *(blocks[ref].width for ref in forest.roots), _room([blocks[ref] for ref in forest.roots]))
-        corners, width, height = _pack([(ref, blocks[ref]) for ref in forest.roots], room)
-        placed = dict(
-            _boxes(forest, blocks, [(ref, x + MARGIN, top + y + HEADING) for ref, x, top in corners], listed, sizes)
-        )
+        section = _pack(roots, max(width, widest_tree, _room(roots.values())))
+        corners = [_Corner(ref, left + MARGIN, top + y + HEADING) for ref, left, top in section.inner]
+        placed = dict(_boxes(forest, blocks, corners, listed, sizes))
         boxes |= placed
         wires += _wires(forest, placed)
-        y += HEADING + height + MARGIN
-    whole = max((box.x + box.width for box in boxes.values()), default=WIDTH) + MARGIN
-    return Drawing(boxes, tuple(wires), tuple(headings), whole, max(y, MARGIN))
+        width = section.width
+        y += HEADING + section.height + MARGIN
+
+    right_edge = max((box.x + box.width for box in boxes.values()), default=WIDTH)
+    return Drawing(boxes, tuple(wires), tuple(headings), right_edge + MARGIN, max(y, MARGIN))
 
 
 def letters(text: str) -> int:
@@ -128,17 +154,16 @@ def letters(text: str) -> int:
     return sum(2 if east_asian_width(char) in "WF" else 1 for char in shown)
 
 
-def _size(place: Element, listed: Sequence[Line]) -> Point:
+def _size(place: Element, listed: Sequence[Line]) -> _Size:
     """The size of a box, wide enough to show names whole."""
-    details = map(_detail_letters, listed)
-    needs = [
-        LINE_ROOM + letters(line.title) * NAME_LETTER + detail * NOTE_LETTER for line, detail in zip(listed, details)
-    ]
-    needs += [
-        TITLE_ROOM + letters(place.title) * TITLE_LETTER,
-        *(NOTE_ROOM + letters(note) * NOTE_LETTER for note in place.notes),
-    ]
-    return min(max(WIDTH, ceil(max(needs)) + 1), MAX_WIDTH), HEAD + NOTE * len(place.notes) + LINE * len(listed) + FOOT
+    needed = [TITLE_ROOM + letters(place.title) * TITLE_LETTER]
+    for note in place.notes:
+        needed.append(NOTE_ROOM + letters(note) * NOTE_LETTER)
+    for line in listed:
+        needed.append(LINE_ROOM + letters(line.title) * NAME_LETTER + _detail_letters(line) * NOTE_LETTER)
+    width = max(WIDTH, ceil(max(needed)) + 1)
+    height = HEAD + NOTE * len(place.notes) + LINE * len(listed) + FOOT
+    return _Size(min(width, MAX_WIDTH), height)
 
 
 def _detail_letters(line: Line) -> int:
@@ -147,56 +172,66 @@ def _detail_letters(line: Line) -> int:
     return min(letters(line.detail), RULE_LETTERS) if line.uuid else letters(line.detail)
 
 
-def _room(blocks: Sequence[_Block]) -> int:
+def _room(blocks: Iterable[_Block]) -> int:
     """The row width in pixels that packs these rectangles into roughly the aspect ratio `ASPECT`."""
-    return max(MIN_WIDTH, int(sqrt(ASPECT * sum((block.width + GAP) * (block.height + GAP) for block in blocks))))
+    area = sum((block.width + GAP) * (block.height + GAP) for block in blocks)
+    return max(MIN_WIDTH, int(sqrt(ASPECT * area)))
 
 
-def _pack(blocks: Sequence[tuple[str, _Block]], room: int) -> tuple[list[tuple[str, int, int]], int, int]:
-    """Pack rectangles into rows. Returns the corner of each, and the total width and height."""
-    x = y = lowest = widest = 0
+def _pack(blocks: dict[str, _Block], room: int) -> _Block:
+    """Pack rectangles into rows that are at most `room` pixels wide."""
+    x = y = row_height = width = 0
     corners = []
-    for ref, block in blocks:
+    for ref, block in blocks.items():
         if x and x + block.width > room:
             x = 0
-            y = y + lowest + GAP
-            lowest = 0
-        corners.append((ref, x, y))
-        x = x + block.width + GAP
-        lowest = max(lowest, block.height)
-        widest = max(widest, x - GAP)
-    return corners, widest, y + lowest
+            y += row_height + GAP
+            row_height = 0
+        corners.append(_Corner(ref, x, y))
+        width = max(width, x + block.width)
+        row_height = max(row_height, block.height)
+        x += block.width + GAP
+    return _Block(width, y + row_height, tuple(corners))
 
 
-def _blocks(forest: Trees, sizes: dict[str, Point]) -> dict[str, _Block]:
+def _blocks(forest: Trees, sizes: dict[str, _Size]) -> dict[str, _Block]:
     """The rectangle of every subtree, computed from the leaves up."""
     blocks: dict[str, _Block] = {}
     for ref in reversed(forest.places):
-        inner = [(other, blocks[other]) for other in forest.below.get(ref, ())]
-        corners, width, height = _pack(inner, _room([block for _, block in inner]))
+        own = sizes[ref]
+        children = {child: blocks[child] for child in forest.below.get(ref, ())}
+        if not children:
+            blocks[ref] = _Block(own.width, own.height, ())
+            continue
+        below = _pack(children, _room(children.values()))
         # If the children need several rows, shift them right, to leave room for the wire to the lower rows.
-        shift = GAP if corners and corners[-1][2] else 0
-        top = sizes[ref][1] + GAP
-        whole = max(width + shift, sizes[ref][0])
-        moved = tuple((other, x + shift + (whole - width - shift) // 2, y + top) for other, x, y in corners)
-        blocks[ref] = _Block(whole, top + height if inner else sizes[ref][1], moved)
+        has_several_rows = below.inner[-1].y > 0
+        lane = GAP if has_several_rows else 0
+        width = max(below.width + lane, own.width)
+        left = lane + (width - below.width - lane) // 2
+        top = own.height + GAP
+        corners = tuple(_Corner(child, x + left, y + top) for child, x, y in below.inner)
+        blocks[ref] = _Block(width, top + below.height, corners)
     return blocks
 
 
 def _boxes(
     forest: Trees,
     blocks: dict[str, _Block],
-    corners: Sequence[tuple[str, int, int]],
+    corners: Sequence[_Corner],
     listed: dict[str, tuple[Line, ...]],
-    sizes: dict[str, Point],
+    sizes: dict[str, _Size],
 ) -> Iterator[tuple[str, Box]]:
+    """Place each box at the top of its rectangle, in the middle. A box comes before its children."""
     waiting = list(reversed(corners))
     while waiting:
-        ref, x, y = waiting.pop()
+        ref, left, top = waiting.pop()
         block = blocks[ref]
-        place = forest.places[ref]
-        yield ref, Box(place, listed[ref], x + (block.width - sizes[ref][0]) // 2, y, *sizes[ref], x)
-        waiting += [(other, x + left, y + top) for other, left, top in reversed(block.inner)]
+        size = sizes[ref]
+        x = left + (block.width - size.width) // 2
+        yield ref, Box(forest.places[ref], listed[ref], x, top, size.width, size.height, left)
+        for child in reversed(block.inner):
+            waiting.append(_Corner(child.ref, left + child.x, top + child.y))
 
 
 def _wires(forest: Trees, boxes: dict[str, Box]) -> Iterator[Wire]:

@@ -4,6 +4,11 @@ Matches that a cloud management system writes often begin alike, with long gener
 these names are abbreviated first. Then terms are dropped, the most common ones first, except terms that distinguish it
 from another row. If a single term is still too long, the text starts shortly before its first difference.
 Different matches that would then look the same are not shortened.
+
+For example, the first of these matches becomes `… ip4.src == 0.0.0.0/0 && tcp.dst == 22`:
+
+    outport == @pg_4b1c07d2_9e1f_4c55_a0b3 && ip4.src == 0.0.0.0/0 && tcp.dst == 22
+    outport == @pg_4b1c07d2_9e1f_4c55_a0b3 && ip4.src == 0.0.0.0/0 && tcp.dst == 80
 """
 
 from __future__ import annotations
@@ -11,6 +16,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Sequence
+from itertools import groupby
 
 from pyovn.diagnostics.engine.reach.conjuncts import conjuncts
 
@@ -26,20 +32,29 @@ _LONG_NAME = re.compile(r"[@$]\w{20,}")
 
 def shortened(matches: Sequence[str]) -> list[str]:
     """The shortened form of each match, in the same order."""
-    names = {name: f"{name[:10]}{GAP}{name[-4:]}" for match in matches for name in _LONG_NAME.findall(match)}
-    uses = Counter(names.values())
-    rows = [
-        [_LONG_NAME.sub(lambda found: _name(found[0], names, uses), term) for term in _terms(match)]
-        for match in matches
-    ]
-    texts = [match if len(match) <= WANTED else _without_shared_terms(row, rows) for match, row in zip(matches, rows)]
+    abbreviations = _abbreviations(matches)
+
+    def abbreviated(term: str) -> str:
+        return _LONG_NAME.sub(lambda found: abbreviations[found[0]], term)
+
+    rows = [list(map(abbreviated, _terms(match))) for match in matches]
+    texts = []
+    for match, terms in zip(matches, rows):
+        texts.append(match if len(match) <= WANTED else _without_shared_terms(terms, rows))
+
     short = {match: _from_difference(text, texts) for match, text in zip(matches, texts)}
     counts = Counter(short.values())
     return [short[match] if counts[short[match]] == 1 else match for match in matches]
 
 
-def _name(name: str, short: dict[str, str], uses: Counter[str]) -> str:
-    return short[name] if uses[short[name]] == 1 else name
+def _abbreviations(matches: Sequence[str]) -> dict[str, str]:
+    """The form in which each long name is shown. Names that would look the same stay whole."""
+    short = {}
+    for match in matches:
+        for name in _LONG_NAME.findall(match):
+            short[name] = f"{name[:10]}{GAP}{name[-4:]}"
+    uses = Counter(short.values())
+    return {name: text if uses[text] == 1 else name for name, text in short.items()}
 
 
 def _terms(match: str) -> list[str]:
@@ -47,28 +62,35 @@ def _terms(match: str) -> list[str]:
     return [f"({term})" if "||" in term and len(terms) > 1 else term for term in terms]
 
 
-def _without_shared_terms(row: list[str], rows: Sequence[list[str]]) -> str:
-    others = [set(other) for other in rows if set(other) != set(row)]
-    kept = set(row)
-    for term in sorted(dict.fromkeys(row), key=lambda term: -sum(term in other for other in others)):
+def _without_shared_terms(terms: list[str], all_matches: Sequence[list[str]]) -> str:
+    """Drop the terms that other matches have too, the most common first, until the text is short enough."""
+    others = [set(other) for other in all_matches if set(other) != set(terms)]
+    uses = {term: sum(term in other for other in others) for term in terms}
+    kept = set(terms)
+    for term in sorted(uses, key=lambda term: -uses[term]):
+        if not uses[term] or len(_joined(terms, kept)) <= WANTED:
+            break
         rest = kept - {term}
-        is_needed = not rest or any(rest <= other and not kept <= other for other in others)
-        if len(_joined(row, kept)) > WANTED and any(term in other for other in others) and not is_needed:
+        tells_matches_apart = any(rest <= other and term not in other for other in others)
+        if rest and not tells_matches_apart:
             kept = rest
-    return _joined(row, kept)
+    return _joined(terms, kept)
 
 
-def _joined(row: list[str], kept: set[str]) -> str:
+def _joined(terms: list[str], kept: set[str]) -> str:
     """Join the kept terms, and mark each run of omitted terms once."""
-    shown = [
-        term if term in kept else GAP for at, term in enumerate(row) if term in kept or at == 0 or row[at - 1] in kept
-    ]
+    shown = []
+    for is_kept, run in groupby(terms, lambda term: term in kept):
+        shown += list(run) if is_kept else [GAP]
     return " && ".join(shown).replace(f"&& {GAP}", GAP).replace(f"{GAP} &&", GAP)
 
 
 def _from_difference(text: str, texts: Sequence[str]) -> str:
-    alike = max((_common_length(text, other) for other in texts if other != text), default=0)
-    return f"{GAP}{text[alike - CONTEXT :]}" if len(text) > LONGEST and alike > LONGEST - CONTEXT else text
+    """Cut off the start of a text whose first difference from another would be beyond the edge of the box."""
+    common = max((_common_length(text, other) for other in texts if other != text), default=0)
+    if len(text) > LONGEST and common > LONGEST - CONTEXT:
+        return f"{GAP}{text[common - CONTEXT :]}"
+    return text
 
 
 def _common_length(one: str, other: str) -> int:

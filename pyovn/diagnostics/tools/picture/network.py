@@ -63,15 +63,15 @@ def _floating_ips(store: Store, all_links: Iterable[Link]) -> dict[tuple[str, st
     routers = store.rows(nb.LogicalRouter)
     nats = store.rows(nb.NAT)
     found = defaultdict[tuple[str, str], list[str]](list)
-    rules = {
-        ref: [nats[each] for each in row.nat if each in nats and nats[each].type == "dnat_and_snat"]
-        for ref, row in routers.items()
-    }
-    by_router: dict[str, list[nb.NAT]] = {str(ref): rows for ref, rows in rules.items() if rows}
-    for router, switch in (ends for link in all_links for ends in (link.ends, link.ends[::-1]) if ends[0] in by_router):
-        for rule in by_router[router]:
-            if rule.external_ip != rule.logical_ip:
-                found[switch, rule.logical_ip].append(rule.external_ip)
+    rules_of_router: dict[str, list[nb.NAT]] = {}
+    for ref, row in routers.items():
+        rules = [nats[uuid] for uuid in row.nat if uuid in nats]
+        rules_of_router[ref] = [rule for rule in rules if rule.type == "dnat_and_snat"]
+    for link in all_links:
+        for router, switch in (link.ends, link.ends[::-1]):
+            for rule in rules_of_router.get(router, ()):
+                if rule.external_ip != rule.logical_ip:
+                    found[switch, rule.logical_ip].append(rule.external_ip)
     return found
 
 
@@ -88,11 +88,9 @@ def _listed_once(places: Iterable[Element]) -> Iterator[Element]:
     first: dict[str, str] = {}
     for place in places:
         sets = [each for each in place.rules if each.kind == "load balancer"]
-        uuids = (
-            [rule.uuid for each in sets for rule in each.rules]
-            if sum(len(each.rules) for each in sets) <= SEVERAL
-            else []
-        )
+        uuids = []
+        if sum(len(each.rules) for each in sets) <= SEVERAL:
+            uuids = [rule.uuid for each in sets for rule in each.rules]
         yield place._replace(repeated=tuple((uuid, first[uuid]) for uuid in uuids if uuid in first))
         first |= {uuid: f"{place.kind} {place.title}" for uuid in uuids if uuid not in first}
 
@@ -149,7 +147,7 @@ def _switches(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: 
         held = [ports[ref] for ref in row.ports if ref in ports]
         guests = [_port(port, name, hosts, faults, names) for port in held if port.type not in JOINTS]
         guests.sort(key=lambda port: natural(port.title))
-        wrong = _wrong(row, faults)
+        wrong = _own_problems(row, faults)
         joints = [problem for port in held if port.type in JOINTS for problem in faults.get(port.uuid, ())]
         yield Element(
             row.uuid,
@@ -206,7 +204,7 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: D
             notes.append(counted(len(row.nat), "NAT rule"))
         if row.enabled is False:
             notes.append("disabled")
-        wrong = _wrong(row, faults)
+        wrong = _own_problems(row, faults)
         joints = [problem for port in held for problem in faults.get(port.uuid, ())]
         addresses = (
             *(text for port in held for text in port.networks),
@@ -224,7 +222,7 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: D
         )
 
 
-def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator[Fault]:
+def _own_problems(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator[Fault]:
     """The problems of a switch or router, and of the rows in its `OWNED` columns."""
     if not faults:
         return
@@ -241,12 +239,10 @@ def _networks(store: Store) -> dict[str, list[str]]:
         for port in (ports[ref] for ref in switch.ports if ref in ports and ports[ref].type in JOINTS):
             if port.type == "localnet" and port.tag:
                 networks[switch.uuid].append(f"VLAN {port.tag}")
-            for other in store.find(
-                nb.LogicalRouterPort, "name", SwitchPortOptions.router_port(port.options) or port.name
-            ):
-                networks[switch.uuid] += [
-                    network for text in other.networks if (network := _network(text)) not in networks[switch.uuid]
-                ]
+            peer_name = SwitchPortOptions.router_port(port.options) or port.name
+            for peer in store.find(nb.LogicalRouterPort, "name", peer_name):
+                known = networks[switch.uuid]
+                known += [subnet for subnet in map(_network, peer.networks) if subnet not in known]
         subnet = switch.other_config.get("subnet", "")
         if subnet and subnet not in networks[switch.uuid]:
             networks[switch.uuid].append(subnet)
