@@ -1,7 +1,7 @@
 """Recognizes the databases of a fork of OVN, whose ovn-northd makes other flows than pyovn's. The only known one is
 Kube-OVN.
 
-A copy that pyovn has compiled for such a database says so in its `Origin`. `checks/patched_features.py` finds the
+A copy that pyovn has compiled for such a database says so in its `Origin`. `undecided/patched_features.py` finds the
 packets concerned.
 """
 

@@ -19,6 +19,9 @@ KEPT_ROWS = 60_000
 """The capacity of a `RowListCache`, in rows: enough for the flows of a large router and a few switches."""
 
 
+_MISSING = object()
+
+
 class ResultCache:
     """Cached results by key. A key can also name an input that results depend on, such as a row look-up."""
 
@@ -86,11 +89,12 @@ def remembered(function: F) -> F:
         key = (function, arguments)
         if memory.current is not None:
             memory.read(key)
-        found = memory.results.get(key, memory)
-        if found is memory:
-            found = (
-                memory.on_behalf(key, function, owner, *arguments) if memory.watching else function(owner, *arguments)
-            )
+        found = memory.results.get(key, _MISSING)
+        if found is _MISSING:
+            if memory.watching:
+                found = memory.on_behalf(key, function, owner, *arguments)
+            else:
+                found = function(owner, *arguments)
             memory.results[key] = found
         return found
 

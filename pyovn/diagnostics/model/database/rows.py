@@ -1,6 +1,8 @@
 """The cache of database rows for `why`, `doctor` and `ovn-trace`.
 
-Rows are fetched on first use, and updated from reported changes.
+Rows are fetched on first use, and updated from reported changes. `where(sb.PortBinding, "datapath", uuid)` makes one
+request, and keeps the result in the `_Lookups` for that table, column and selection of columns. A caller that asks for
+very many values is cheaper to serve from the whole table, so `prefetch` then switches to that.
 """
 
 from __future__ import annotations
@@ -23,10 +25,10 @@ MANY = 400
 """The whole table is fetched instead if one request has more look-ups than this, or more than `FEW` requests have
 cached this many.
 """
-FEW, SHORT_TABLES = 25, (sb.Chassis, sb.ChassisPrivate, sb.DatapathBinding, sb.Encap, sb.LogicalDPGroup)
-"""`FEW` replaces `MANY` for these tables, which grow only with the number of hosts, switches and routers, and for
-cached tables.
-"""
+FEW = 25
+"""The limit that replaces `MANY` for `SHORT_TABLES`, and for tables that are already cached."""
+SHORT_TABLES = (sb.Chassis, sb.ChassisPrivate, sb.DatapathBinding, sb.Encap, sb.LogicalDPGroup)
+"""The tables that grow only with the number of hosts, switches and routers."""
 
 
 class _Lookups:
@@ -38,21 +40,27 @@ class _Lookups:
         self.column = column
         self.columns = ("_uuid", *columns.split())
         self.found: dict[Any, dict[str, Any]] = {}
+        """For each value, its rows by UUID."""
         self.is_complete = False
+        """Whether `found` has all rows of the table, so that a missing value needs no request."""
         self.requests = 0
 
     def values(self, row: Table | None) -> set[Any]:
         """The keys under which a row is cached: one for each element of the column, or None if it is empty."""
         if row is None:
             return set()
-        return set(elements(row, self.column) or [None]) if self.column else {""}
+        if not self.column:
+            return {""}
+        return set(elements(row, self.column) or [None])
 
     def change(self, old: Table | None, new: Table | None) -> Iterator[Any]:
         """Apply the change of a row, and yield the keys whose results have changed."""
         before = self.values(old)
         after = self.values(new)
         is_alike = old and new and all(getattr(old, column) == getattr(new, column) for column in self.columns[1:])
-        for value in before ^ after if is_alike else before | after:
+        # If the cached columns are the same, only the keys that the row has gained or lost have another result.
+        affected = before ^ after if is_alike else before | after
+        for value in affected:
             rows = self.found.setdefault(value, {}) if self.is_complete else self.found.get(value, {})
             if new and value in after:
                 rows[new.uuid] = new
@@ -125,27 +133,41 @@ class FetchedRows:
 
     def prefetch(self, table: type[T], column: str, values: Iterable[Any], *, columns: str | None = None) -> _Lookups:
         """Fetch the rows for several values in one request, without recording a dependency."""
-        lookups = self._by(table, column, columns)
+        lookups = self._lookups_for(table, column, columns)
         missing = [] if lookups.is_complete else [value for value in values if value not in lookups.found]
         if not missing:
             return lookups
+
+        # A look-up with the table's usual columns may have these rows already.
         usual = self._lookups[table].get((column, None))
         if usual and usual.found.keys() >= set(missing) and set(usual.columns) >= set(lookups.columns):
             lookups.found |= {value: dict(usual.found[value]) for value in missing}
             return lookups
         lookups.requests += 1
-        size = len(missing) + (len(lookups.found) if lookups.requests > FEW else 0)
-        whole = self._whole(table, {column, *lookups.columns}) if size > FEW else None
-        if whole is None and size > (FEW if table in SHORT_TABLES else MANY):
-            wider = columns if column in lookups.columns else " ".join((*lookups.columns[1:], column))
-            whole = self.prefetch(table, "", [""], columns=wider)
-        if whole is not None:
+        if whole := self._whole_table_if_cheaper(table, lookups, len(missing), columns):
             lookups.is_complete = True
             self._file(lookups, whole.found[""].values())
             return lookups
         for value, rows in zip(missing, self.fetch(table, conditions_for(table, column, missing), lookups.columns)):
             lookups.found[value] = {row.uuid: row for row in rows}
         return lookups
+
+    def _whole_table_if_cheaper(
+        self, table: type[T], lookups: _Lookups, missing: int, columns: str | None
+    ) -> _Lookups | None:
+        """All rows of a table, if that costs less than fetching the `missing` values of a look-up."""
+        size = missing
+        if lookups.requests > FEW:
+            size += len(lookups.found)
+        if size <= FEW:
+            return None
+        if cached := self._whole(table, {lookups.column, *lookups.columns}):
+            return cached
+        if table not in SHORT_TABLES and size <= MANY:
+            return None
+        if lookups.column not in lookups.columns:
+            columns = " ".join((*lookups.columns[1:], lookups.column))
+        return self.prefetch(table, "", [""], columns=columns)
 
     def _whole(self, table: type[T], columns: set[str]) -> _Lookups | None:
         """All rows of a table, if they have already been fetched with these columns."""
@@ -156,14 +178,14 @@ class FetchedRows:
         """Cache rows that were already fetched under their values of `column`, which must be unique, so that later
         look-ups need no request.
         """
-        self._file(self._by(table, column, None), rows)
+        self._file(self._lookups_for(table, column, None), rows)
 
     def _file(self, lookups: _Lookups, rows: Iterable[T]) -> None:
         for row in rows:
             for value in elements(row, lookups.column) or [None]:
                 lookups.found.setdefault(value, {})[row.uuid] = row
 
-    def _by(self, table: type[T], column: str, columns: str | None) -> _Lookups:
+    def _lookups_for(self, table: type[T], column: str, columns: str | None) -> _Lookups:
         known = self._lookups[table]
         if (column, columns) not in known:
             known[column, columns] = _Lookups(column, self._tables[table] if columns is None else columns)
@@ -192,10 +214,12 @@ class FetchedRows:
         stale: list[Hashable] = []
         for table, old, new in changes:
             for lookups in self._lookups[table].values():
-                is_reported = {lookups.column, *lookups.columns} <= {"", "_uuid", *self._tables.get(table, "").split()}
-                values = (
-                    lookups.change(old, new) if is_reported or table not in self._tables else lookups.drop(old or new)
-                )
+                reported = {"", "_uuid", *self._tables.get(table, "").split()}
+                values: Iterable[Any]
+                if table not in self._tables or reported >= {lookups.column, *lookups.columns}:
+                    values = lookups.change(old, new)
+                else:
+                    values = lookups.drop(old or new)
                 stale += ((lookups, value) for value in values)
         self._memory.forget(stale)
 

@@ -122,10 +122,11 @@ def find_group(network: ReadNetwork, text: str, wide: bool = False, senders: End
     group: EndGroup = {}
     for word in words:
         if word.startswith("-") and len(words) > 1:
-            for datapath, ends in _named(
-                network, word[1:], wide=wide, senders=senders if wide else frozenset()
-            ).items():
-                keys = {end.key for end in ends} | ({NEIGHBOR.key} if INTERNET in ends else set())
+            excluded = _named(network, word[1:], wide=wide, senders=senders if wide else frozenset())
+            for datapath, ends in excluded.items():
+                keys = {end.key for end in ends}
+                if INTERNET in ends:
+                    keys.add(NEIGHBOR.key)
                 group[datapath] = frozenset(end for end in group.get(datapath, ()) if end.key not in keys)
         else:
             for datapath, ends in _named(network, word, wide=wide, senders=senders).items():

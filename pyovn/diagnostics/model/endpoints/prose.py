@@ -8,7 +8,10 @@ import re
 from collections.abc import Iterable, Mapping
 
 _WORD = re.compile(
-    r"""`[^`]*`|"[^"\s]*"|\b(?:ovn-[ns]bctl|ovs-vsctl|openstack) [^;`]*|(?:iface-id |[="]*)[\w.-]*[\w-]"""
+    r"`[^`]*`"  # anything in backquotes
+    r'|"[^"\s]*"'  # a quoted name in a match
+    r"|\b(?:ovn-[ns]bctl|ovs-vsctl|openstack) [^;`]*"  # a command, to the end of its clause
+    r'|(?:iface-id |[="]*)[\w.-]*[\w-]'  # a plain word, or a setting's value with its prefix
 )
 """A word. A command is one word, and the value of a setting or in a match includes its prefix, so that they keep their
 ids.

@@ -1,10 +1,14 @@
-"""The subnets and static routes of all logical routers, and their next hops."""
+"""The subnets and static routes of all logical routers, and their next hops.
+
+A router with the port 10.0.0.1/24 and a static route to 10.9.0.0/16 via 10.0.0.7 has two `LogicalRoute`s. If a VM has
+the address 10.0.0.7, `published_prefixes` gives it the prefix 10.9.0.0/16.
+"""
 
 from __future__ import annotations
 
 from itertools import chain
+from typing import NamedTuple
 
-from pyovn.diagnostics.model.database.fetch import present
 from pyovn.diagnostics.model.database.memory import remembered
 from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.endpoints.lookup import owners, plain_address
@@ -13,20 +17,30 @@ from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.schemas import nb
 
 
+class LogicalRoute(NamedTuple):
+    prefix: PortAddress
+    hop: str
+    """The address of the next hop. Empty for a port's subnet, and for a route that discards its packets."""
+
+
 def vms_on_routes(network: ReadNetwork, prefix: PortAddress) -> list[LogicalPort]:
     """The VMs that are next hops of routes for any part of a prefix. Default routes do not count."""
-    routes = chain(*routes_by_router(network).values())
-    hops = {hop for routed, hop in routes if hop and routed.mask and (routed.covers(prefix) or prefix.covers(routed))}
+    hops = set()
+    for route in chain(*routes_by_router(network).values()):
+        overlaps = route.prefix.covers(prefix) or prefix.covers(route.prefix)
+        if route.hop and route.prefix.mask and overlaps:
+            hops.add(route.hop)
     return [port for hop in sorted(hops) for port in owners(network, hop)]
 
 
 @remembered
 def published_prefixes(network: ReadNetwork, ipv6: bool) -> list[tuple[PortAddress, LogicalPort]]:
     """The prefixes that routes send to a VM as its own, each with that VM."""
-    routes = (
-        (prefix, hop) for prefix, hop in chain(*routes_by_router(network).values()) if hop and prefix.ipv6 == ipv6
-    )
-    return [(prefix, port) for prefix, hop in routes if is_own_prefix(prefix) for port in owners(network, hop)]
+    published = []
+    for prefix, hop in chain(*routes_by_router(network).values()):
+        if hop and prefix.ipv6 == ipv6 and is_own_prefix(prefix):
+            published += [(prefix, port) for port in owners(network, hop)]
+    return published
 
 
 @remembered
@@ -36,18 +50,15 @@ def router_addresses(network: ReadNetwork) -> list[tuple[str, PortAddress]]:
     return [(row.name, own) for row in rows for text in row.networks if (own := parse_address(text))]
 
 
-def best_hops(network: ReadNetwork, router: str, address: PortAddress) -> list[tuple[PortAddress, str]]:
+def best_hops(network: ReadNetwork, router: str, address: PortAddress) -> list[LogicalRoute]:
     """A router's best routes to an address, unless these are default routes.
 
     `router` is the UUID of a northbound row.
     """
-    routes = [
-        (prefix, hop)
-        for prefix, hop in routes_by_router(network).get(router, ())
-        if prefix.mask and prefix.covers(address)
-    ]
-    longest = max((prefix.mask for prefix, _ in routes), default=0)
-    return [(prefix, hop) for prefix, hop in routes if prefix.mask == longest]
+    routes = routes_by_router(network).get(router, [])
+    matching = [route for route in routes if route.prefix.mask and route.prefix.covers(address)]
+    longest = max((route.prefix.mask for route in matching), default=0)
+    return [route for route in matching if route.prefix.mask == longest]
 
 
 def is_own_prefix(prefix: PortAddress) -> bool:
@@ -56,20 +67,20 @@ def is_own_prefix(prefix: PortAddress) -> bool:
 
 
 @remembered
-def routes_by_router(network: ReadNetwork) -> dict[str, list[tuple[PortAddress, str]]]:
-    """For each router, its subnets and its routes by destination, each with its next hop, if any."""
+def routes_by_router(network: ReadNetwork) -> dict[str, list[LogicalRoute]]:
+    """For the northbound UUID of each router, its subnets and its routes by destination."""
     northbound = network.northbound
-    entries: dict[str, list[tuple[str, str]]] = {
-        row.uuid: [(text, "") for text in row.networks]
-        for row in northbound.where(nb.LogicalRouterPort, columns="networks")
-    }
-    static = (row for row in northbound.where(nb.LogicalRouterStaticRoute) if "src-ip" not in present(row.policy))
-    entries |= {row.uuid: [(row.ip_prefix, plain_address(row.nexthop))] for row in static}
-    routers = northbound.where(nb.LogicalRouter, columns="ports static_routes")
-    members: dict[str, tuple[str, ...]] = {router.uuid: (*router.ports, *router.static_routes) for router in routers}
-    return {
-        router: [
-            (prefix, hop) for uuid in own for text, hop in entries.get(uuid, ()) if (prefix := parse_address(text))
-        ]
-        for router, own in members.items()
-    }
+    routes_of_row: dict[str, list[LogicalRoute]] = {}
+    for port in northbound.where(nb.LogicalRouterPort, columns="networks"):
+        subnets = filter(None, map(parse_address, port.networks))
+        routes_of_row[port.uuid] = [LogicalRoute(subnet, "") for subnet in subnets]
+    for static in northbound.where(nb.LogicalRouterStaticRoute):
+        if static.policy != "src-ip" and (prefix := parse_address(static.ip_prefix)):
+            routes_of_row[static.uuid] = [LogicalRoute(prefix, plain_address(static.nexthop))]
+
+    by_router: dict[str, list[LogicalRoute]] = {}
+    for router in northbound.where(nb.LogicalRouter, columns="ports static_routes"):
+        routes = by_router[router.uuid] = []
+        for uuid in chain[str](router.ports, router.static_routes):
+            routes += routes_of_row.get(uuid, ())
+    return by_router

@@ -1,4 +1,14 @@
-"""The addresses that NAT rules and load balancers give to VMs."""
+"""The addresses that NAT rules and load balancers give to VMs.
+
+Let vm1 have the address 10.0.0.2 and the floating IP 192.0.2.50, and be a backend of the VIP 10.0.9.9:
+
+| Call | Result |
+| --- | --- |
+| `floating` for vm1 | 192.0.2.50 |
+| `aliases` for vm1 | vm1 at 10.0.9.9, and vm1 at 192.0.2.50 |
+| `translated_to` for either of those | 10.0.0.2 |
+| `translating` for 192.0.2.50 | The datapath of the router that has the NAT rule |
+"""
 
 from __future__ import annotations
 
@@ -86,9 +96,11 @@ def as_target(network: ReadNetwork, text: str, end: End, senders: Iterable[End])
     chosen = set[End]()
     owners = translating(network, translated.key)
     for switch in {sender.port.datapath for sender in senders if sender.port}:
-        far = distances(network, switch)
-        to_vm, *to_others = (far.get(datapath, len(far)) for datapath in (end.port.datapath, *owners))
-        chosen.add(end if to_vm < min(to_others) else translated)
+        distance = distances(network, switch)
+        unreachable = len(distance)
+        to_vm = distance.get(end.port.datapath, unreachable)
+        to_translation = min(distance.get(datapath, unreachable) for datapath in owners)
+        chosen.add(end if to_vm < to_translation else translated)
     if len(chosen) != 1:
         fact = f"{text} is the address of {end.key}, and also a VIP or NAT address"
         raise Ambiguous(f"{fact}; name one of these: {end.key}, {ADDRESS}{translated.key}")
@@ -98,12 +110,10 @@ def as_target(network: ReadNetwork, text: str, end: End, senders: Iterable[End])
 @remembered
 def translating(network: ReadNetwork, address: str) -> list[str]:
     """The datapaths whose NAT rules or load balancers translate a destination address. Routers come first."""
-    users = (
-        each
-        for balancer in _balancers_by_address(network).get(address, ())
-        for each in _users(network).get(balancer, ())
-    )
-    ordered = sorted(set(users), key=lambda each: (not each.is_router, each.name, each.uuid))
+    users = set[Datapath]()
+    for balancer in _balancers_by_address(network).get(address, ()):
+        users.update(_users(network).get(balancer, ()))
+    ordered = sorted(users, key=lambda each: (not each.is_router, each.name, each.uuid))
     return [*external_addresses(network).get(address, ()), *(each.uuid for each in ordered)]
 
 
@@ -113,13 +123,10 @@ def _users(network: ReadNetwork) -> dict[str, list[Datapath]]:
     columns = ("load_balancer", "load_balancer_group")
     found = dict[str, list[Datapath]]()
     datapaths = {each.northbound: each for each in map(datapath_of, network.southbound.where(sb.DatapathBinding))}
-    rows = (
-        row
-        for table in (nb.LogicalSwitch, nb.LogicalRouter)
-        for row in network.northbound.where(table, columns=" ".join(columns))
-    )
-    for row in rows:
-        if row.uuid in datapaths:
+    for table in (nb.LogicalSwitch, nb.LogicalRouter):
+        for row in network.northbound.where(table, columns=" ".join(columns)):
+            if row.uuid not in datapaths:
+                continue
             for column in columns:
                 for uuid in elements(row, column):
                     found.setdefault(uuid, []).append(datapaths[row.uuid])
@@ -131,9 +138,11 @@ def router_port_for(network: ReadNetwork, address: PortAddress) -> list[str]:
 
     Prefers a router that has the address as a VIP.
     """
-    ports = sorted((own.ip != address.ip, name) for name, own in router_addresses(network) if own.covers(address))
-    names = [name for _, name in ports]
-    if len(ports) > 1 and ports[0][0] and str(address) in balanced(network):
+    in_subnet = [(name, own) for name, own in router_addresses(network) if own.covers(address)]
+    if owners := [name for name, own in in_subnet if own.ip == address.ip]:
+        return [min(owners)]
+    names = sorted(name for name, _ in in_subnet)
+    if len(names) > 1 and str(address) in balanced(network):
         routers = (each for each in translating(network, str(address)) if network.datapath(each).is_router)
         serving = {port.name for router in routers for port in network.ports(router)}
         names.sort(key=lambda name: name not in serving)
@@ -171,24 +180,40 @@ def floating(network: ReadNetwork, end: End) -> list[str]:
     """
     if end.port is None:
         return []
-    found = (_external_by_switch(network, address) for address in end.addresses)
-    return sorted(external for each in found for external in {*each.get(end.port.datapath, ()), *each.get("", ())})
+    externals: list[str] = []
+    for address in end.addresses:
+        by_switch = _external_by_switch(network, address)
+        externals += {*by_switch.get(end.port.datapath, ()), *by_switch.get(None, ())}
+    return sorted(externals)
 
 
 @remembered
-def _external_by_switch(network: ReadNetwork, address: str) -> dict[str, list[str]]:
-    """The external NAT addresses of a logical address, by the switches on which a VM with that address has them; "" for
-    all switches.
+def _external_by_switch(network: ReadNetwork, address: str) -> dict[str | None, list[str]]:
+    """The external NAT addresses of a logical address, by the switches on which a VM with that address has them.
+
+    The key None stands for all switches. It has the rules of the routers that are not attached to the address's subnet.
     """
-    found: dict[str, list[str]] = {}
-    asked = parse_address(address)
-    for external in (plain_address(row.external_ip) for row in _inward_rules(network).get(address, ())):
+    found: dict[str | None, list[str]] = {}
+    parsed = parse_address(address)
+    for rule in _inward_rules(network).get(address, ()):
+        external = plain_address(rule.external_ip)
         for router in external_addresses(network).get(external, ()):
             switches = links(network).get(router, set())
-            own = (own for switch in switches for port, own in network.routers(switch) if port.datapath == router)
-            for switch in switches if asked and any(each.covers(asked) for each in own) else [""]:
-                found.setdefault(switch, []).append(external)
+            if parsed and _has_subnet_of(network, router, switches, parsed):
+                for switch in switches:
+                    found.setdefault(switch, []).append(external)
+            else:
+                found.setdefault(None, []).append(external)
     return found
+
+
+def _has_subnet_of(network: ReadNetwork, router: str, switches: Iterable[str], address: PortAddress) -> bool:
+    """Whether a router's port on one of these switches has the subnet of an address."""
+    for switch in switches:
+        for port, own in network.routers(switch):
+            if port.datapath == router and own.covers(address):
+                return True
+    return False
 
 
 def seen_from_outside(network: ReadNetwork, goal: End) -> End:

@@ -18,9 +18,12 @@ MULTICAST = {
 def subnets(addresses: Iterable[PortAddress | None], *, ipv6: bool) -> RangeSet:
     """All addresses of one family in the subnets of these addresses."""
     ones = (1 << (128 if ipv6 else 32)) - 1
-    return RangeSet.of(
-        (each.ip & each.mask, each.ip | ones & ~each.mask) for each in addresses if each and each.ipv6 == ipv6
-    )
+    ranges = []
+    for address in addresses:
+        if address and address.ipv6 == ipv6:
+            host_bits = ones & ~address.mask
+            ranges.append((address.ip & address.mask, address.ip | host_bits))
+    return RangeSet.of(ranges)
 
 
 def union(sets: Iterable[RangeSet]) -> RangeSet:

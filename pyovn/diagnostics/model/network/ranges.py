@@ -41,6 +41,7 @@ class RangeSet(tuple[int, ...]):
 
     def has(self, number: int) -> bool:
         """Whether a number is in the set."""
+        # Each bound opens or closes a range, so a number is inside if an odd number of bounds are at or below it.
         return bisect_right(self, number) % 2 == 1
 
     def nearest(self, number: int) -> int:
@@ -87,6 +88,7 @@ def _common(one: RangeSet, other: RangeSet) -> RangeSet:
 
 
 def _either(one: RangeSet, other: RangeSet) -> RangeSet:
+    """The numbers in exactly one of the sets. A bound that both have opens or closes a range in both, so it cancels."""
     return RangeSet(sorted(set(one).symmetric_difference(other)))
 
 
@@ -116,13 +118,17 @@ def exactly(numbers: Iterable[int]) -> RangeSet:
 @lru_cache(maxsize=1 << 14)
 def matching(value: int, mask: int, bits: int) -> RangeSet:
     """The numbers of this width with `number & mask == value`. Raises `Undecidable` if they form too many ranges."""
-    size = mask & -mask or 1 << bits
-    open_bits = (1 << bits) - size & ~mask
+    # The bits below the mask's lowest one are free, and make up one range. Each free bit above it doubles the ranges.
+    # The mask 0b1010 gives two ranges of two numbers.
+    lowest_mask_bit = mask & -mask
+    size = lowest_mask_bit or 1 << bits
+    open_bits = ((1 << bits) - size) & ~mask
     if open_bits.bit_count() > MAX_SCATTER:
         raise Undecidable(
             f"a flow tests scattered bits of an address (mask {mask:#x}), which can be analyzed only for single packets"
         )
     firsts = [value & mask]
-    for bit in (1 << at for at in range(open_bits.bit_length()) if open_bits >> at & 1):
-        firsts += [first | bit for first in firsts]
+    for position in range(open_bits.bit_length()):
+        if bit := open_bits & (1 << position):
+            firsts += [first | bit for first in firsts]
     return RangeSet.of((first, first + size - 1) for first in firsts)

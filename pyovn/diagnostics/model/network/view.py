@@ -295,14 +295,13 @@ class ReadNetwork:
         """The router ports in a switch's L2 domain, once for each of their addresses, sorted by address."""
         joined = [switch]
         addresses = []
-        for port in (port for each in joined for port in self.peers(each)):
-            addresses += [(port, address) for address in addresses_in(port.addresses)]
-            if (
-                not addresses_in(port.addresses)
-                and port.datapath not in joined
-                and not self.datapath(port.datapath).is_router
-            ):
-                joined.append(port.datapath)
+        # The list grows while the loop runs, by the switches that are linked to this one directly.
+        for current in joined:
+            for port in self.peers(current):
+                if own := addresses_in(port.addresses):
+                    addresses += [(port, address) for address in own]
+                elif port.datapath not in joined and not self.datapath(port.datapath).is_router:
+                    joined.append(port.datapath)
         if not addresses:
             for home in self.homes(switch).values():
                 if router := self.peer(home):
@@ -319,7 +318,9 @@ class ReadNetwork:
 
     def home(self, port: LogicalPort) -> LogicalPort:
         """The real port for a `JOINED` one, and else the port itself."""
-        return self.port(port.options[HOME]) or port if port.kind == JOINED else port
+        if port.kind != JOINED:
+            return port
+        return self.port(port.options[HOME]) or port
 
     @remembered
     def homes(self, switch: str) -> dict[LogicalPort, LogicalPort]:

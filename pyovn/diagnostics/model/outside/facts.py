@@ -70,14 +70,11 @@ def machine_behind(network: ReadNetwork, address: str, port: LogicalPort, *, is_
         return Fact(FactKind.MACHINE, (address, port.name), sentence, address in guest_addresses(network, port))
     machine = stated_machines(network).get(address)
     is_known = address in INTERNET.addresses or (machine is not None and port in ports_of_machine(network, machine))
-    is_known |= bool(stated_routers(network, port.datapath)) and address in map(
-        str, external_gateways(network, port.datapath)
-    )
-    is_known |= any(
-        zone.port == port.name and is_within(address, prefix)
-        for zone in network.outside.zone
-        for prefix in zone.prefixes
-    )
+    if stated_routers(network, port.datapath):
+        is_known |= address in map(str, external_gateways(network, port.datapath))
+    for zone in network.outside.zone:
+        if zone.port == port.name:
+            is_known |= any(is_within(address, prefix) for prefix in zone.prefixes)
     where = network.segment(port) if port.kind == "localnet" else port.name
     return Fact(
         FactKind.MACHINE,

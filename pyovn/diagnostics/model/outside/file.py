@@ -60,32 +60,41 @@ def parse_outside(name: str, text: str) -> Outside:
         outside: Outside = _converted(content, Outside, ())
         _check_entries(outside)
     except _Mistake as mistake:
-        where = " ".join(str(part + 1) if isinstance(part, int) else part for part in mistake.place)
-        raise Unclear(f"{name}: {where if is_json else f'line {_line_of(text, mistake.place)}'}: {mistake}") from None
+        if is_json:
+            where = " ".join(str(part + 1) if isinstance(part, int) else part for part in mistake.place)
+        else:
+            where = f"line {_line_of(text, mistake.place)}"
+        raise Unclear(f"{name}: {where}: {mistake}") from None
     return outside
 
 
 def _line_of(text: str, place: Place) -> int:
-    """The line of a value in a TOML file, or of the nearest entry around it."""
-    text = re.sub(r"(?m)(^|\s)#.*", r"\1", text)
+    """The line of a value in a TOML file, or of the nearest entry around it.
+
+    tomllib keeps no positions, so this searches the text. For `("router", 1, "name")`, it moves to the first `router`,
+    from there to the second `[[router]]`, and from there to the next `name =`.
+    """
+    without_comments = re.sub(r"(?m)(^|\s)#.*", r"\1", text)
     start = 0
-    parent = ""
+    key = ""
     for part in place:
+        rest = without_comments[start:]
         if isinstance(part, str):
-            parent = re.escape(part)
-            skipped = 0
-            found = list(
-                re.finditer(rf"""(?m)^[ \t]*\[[\w.\[ ]*?\b{parent}\b|(?<![\w-]){parent}["']?[ \t]*=""", text[start:])
-            )
+            key = re.escape(part)
+            heading = rf"^[ \t]*\[[\w.\[ ]*?\b{key}\b"
+            assignment = rf"""(?<![\w-]){key}["']?[ \t]*="""
+            pattern = f"(?m){heading}|{assignment}"
+            index = 0
         else:
             # The entries of a list either have a heading each, or are in braces.
-            is_heading = text[start:].lstrip().startswith("[")
-            skipped = part
-            found = list(re.finditer(rf"\[\[[\w. ]*\b{parent}\b" if is_heading else r"\{", text[start:]))
-        if len(found) <= skipped:
+            is_heading = rest.lstrip().startswith("[")
+            pattern = rf"\[\[[\w. ]*\b{key}\b" if is_heading else r"\{"
+            index = part
+        found = list(re.finditer(pattern, rest))
+        if len(found) <= index:
             break
-        start += found[skipped].start()
-    return text.count("\n", 0, start) + 1
+        start += found[index].start()
+    return without_comments.count("\n", 0, start) + 1
 
 
 def _converted(value: object, kind: Any, place: Place) -> Any:
@@ -130,9 +139,9 @@ def _entry(value: object, kind: type[Entry], key: str, place: Place) -> Entry:
         value = value | {"prefix": "::/0" if ":" in str(value.get("via")) else "0.0.0.0/0"}
     given = {name: _converted(inner, fields[name].type, (*place, name)) for name, inner in value.items()}
     if kind is Router:
-        given.setdefault(
-            "name", next((own.address.partition("/")[0] for own in given.get("interfaces", ())), "without interfaces")
-        )
+        # A router without a name is called by its first address.
+        addresses = [interface.address.partition("/")[0] for interface in given.get("interfaces", ())]
+        given.setdefault("name", addresses[0] if addresses else "without interfaces")
     for field in fields.values():
         if field.required and field.name not in given:
             raise _Mistake(place, f"this entry of {key} lacks {field.name}; {listing}")

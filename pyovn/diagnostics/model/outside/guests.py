@@ -7,7 +7,7 @@ its port security, and those that routes send to it.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from pyovn.diagnostics.model.database.memory import remembered
 from pyovn.diagnostics.model.database.ports import LogicalPort
@@ -62,9 +62,11 @@ def guests_in_subnet(network: ReadNetwork, address: PortAddress) -> Iterator[Log
 
 def may_use(port: LogicalPort, address: PortAddress) -> bool:
     """Whether a port's `port_security` allows an address. An entry with host bits stands only for itself."""
-    return lists_address(port, address) or any(
-        not each.ip & ~each.mask and each.covers(address) for each in allowed_by(port.security)
-    )
+    for allowed in allowed_by(port.security):
+        has_host_bits = allowed.ip & ~allowed.mask
+        if allowed.ip == address.ip or (not has_host_bits and allowed.covers(address)):
+            return True
+    return False
 
 
 @remembered
@@ -97,16 +99,24 @@ def stated_routes(network: ReadNetwork, switch: str) -> list[RoutingTable]:
     """
     tables: list[RoutingTable] = []
     for guest in network.outside.guest:
-        if guest.routes and (port := network.port(guest.port)) and port.datapath == switch:
-            routes = [(address_of(route.prefix), address_of(route.via).ip) for route in guest.routes]
-            near = (*(own for _, own in network.routers(switch)), *external_gateways(network, switch))
-            routes += [(subnet, ON_LINK) for subnet in near if any(map(subnet.covers, addresses_in(port.addresses)))]
-            number = network.port_number(port.name)
-            for lease in leases(network, switch, number):
-                if any(map(lease.subnet.covers, addresses_in(port.addresses))):
-                    routes += lease.routes
-            routes += [(subnet, ON_LINK) for subnet in _likely_subnets(port, routes, near)]
-            tables.append((exactly([number]).ranges(), None, sorted(routes, key=lambda route: -route[0].mask)))
+        port = network.port(guest.port) if guest.routes else None
+        if port is None or port.datapath != switch:
+            continue
+        own = addresses_in(port.addresses)
+        routers = [address for _, address in network.routers(switch)] + external_gateways(network, switch)
+        number = network.port_number(port.name)
+
+        # The sort keeps this order among the routes of one length, so the stated ones win.
+        routes = [(address_of(route.prefix), address_of(route.via).ip) for route in guest.routes]
+        for subnet in routers:
+            if any(map(subnet.covers, own)):
+                routes.append((subnet, ON_LINK))
+        for lease in leases(network, switch, number):
+            if any(map(lease.subnet.covers, own)):
+                routes += lease.routes
+        routes += [(subnet, ON_LINK) for subnet in _likely_subnets(port, routes, routers)]
+        routes.sort(key=lambda route: -route[0].mask)
+        tables.append((exactly([number]).ranges(), None, routes))
     return tables
 
 
@@ -132,15 +142,19 @@ def doubtful_routers(network: ReadNetwork, switch: str, number: int | None) -> l
     """
     found = []
     for port, row in clients(network, switch, number):
-        routes = dict(reversed(routing_tables(row.options)[0]))
-        router = routes.pop("0.0.0.0/0", "")
-        fault = _fault_of_router(network, port.datapath, router)
-        fault = fault and f"the router {router}, {fault}"
+        # Of several routes to one prefix, the first counts.
+        hop_of_prefix = dict(reversed(routing_tables(row.options)[0]))
+        router = hop_of_prefix.pop("0.0.0.0/0", "")
         if not router and default_routes(row.options):
-            fault = "classless routes without a default route, so most clients ignore the option router"
-        if fault and not (port.name in network.guests and network.guests[port.name].routes):
-            direct = subnets(map(parse_address, (row.cidr, *routes)), ipv6=False)
-            found.append((network.port_number(port.name), direct, f"DHCP gives {port.name} {fault}"))
+            offer = "classless routes without a default route, so most clients ignore the option router"
+        elif fault := _fault_of_router(network, port.datapath, router):
+            offer = f"the router {router}, {fault}"
+        else:
+            continue
+        has_stated_routes = port.name in network.guests and network.guests[port.name].routes
+        if not has_stated_routes:
+            direct = subnets(map(parse_address, (row.cidr, *hop_of_prefix)), ipv6=False)
+            found.append((network.port_number(port.name), direct, f"DHCP gives {port.name} {offer}"))
     return found
 
 
@@ -172,18 +186,24 @@ def proxied_by(network: ReadNetwork, port: LogicalPort) -> list[str]:
     return SwitchPortOptions.arp_proxy(row.options).split() if row else []
 
 
-def advertised(network: ReadNetwork, switch: str) -> set[tuple[str, int, int, bool]]:
-    """The IPv6 prefixes that routers advertise on a switch: each router's northbound uuid, the prefix, its mask, and
-    whether VMs need DHCPv6 for an address.
-    """
-    prefixes = [(port, own) for port, own in network.routers(switch) if own.ipv6]
-    rows = network.northbound.among(
-        nb.LogicalRouterPort, "name", [port.name for port, _ in prefixes], columns="name ipv6_ra_configs"
-    )
+class AdvertisedPrefix(NamedTuple):
+    router: str
+    """The UUID of its northbound row."""
+    prefix: int
+    mask: int
+    needs_dhcpv6: bool
+    """Whether VMs need DHCPv6 for an address."""
+
+
+def advertised(network: ReadNetwork, switch: str) -> set[AdvertisedPrefix]:
+    """The IPv6 prefixes that routers advertise on a switch."""
+    addresses = [(port, address) for port, address in network.routers(switch) if address.ipv6]
+    names = [port.name for port, _ in addresses]
+    rows = network.northbound.among(nb.LogicalRouterPort, "name", names, columns="name ipv6_ra_configs")
     modes = {row.name: RouterAdvertisements.address_mode(row.ipv6_ra_configs) for row in rows}
-    advertising = (
-        (network.datapath(port.datapath), own, mode) for port, own in prefixes if (mode := modes.get(port.name))
-    )
-    return {
-        (router.northbound, own.ip & own.mask, own.mask, mode == "dhcpv6_stateful") for router, own, mode in advertising
-    }
+    found = set()
+    for port, address in addresses:
+        if mode := modes.get(port.name):
+            router = network.datapath(port.datapath).northbound
+            found.add(AdvertisedPrefix(router, address.ip & address.mask, address.mask, mode == "dhcpv6_stateful"))
+    return found

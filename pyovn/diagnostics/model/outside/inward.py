@@ -1,7 +1,15 @@
 """The routes that the model's physical routers may have into the logical network.
 
 Until a physical router is complete, it may have a route for every address that an OVN router or a VM takes in, except
-for the private addresses that SNAT hides from it.
+for the private addresses that SNAT hides from it. For example:
+
+    physical router ── switch public 192.0.2.0/24 ── 192.0.2.7 router r1 ─┬─ switch web 10.0.0.0/24, with SNAT
+                                                                          └─ switch lab 10.0.1.0/24, without
+
+If r1 also has the floating IP 192.0.2.50, `routes_into` gives r1's MAC address the destinations 192.0.2.7, 192.0.2.50
+and 10.0.1.0/24. It leaves out 10.0.0.0/24, because the outside never sees those addresses.
+
+An *island* is a set of switches and routers that are linked without a physical network, here r1, web and lab.
 """
 
 from __future__ import annotations
@@ -16,7 +24,7 @@ from pyovn.diagnostics.model.database.memory import remembered
 from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.network.addresses import PortAddress, address_of, addresses_in, mac_in, parse_address
 from pyovn.diagnostics.model.network.balancers import vips_of, without_port
-from pyovn.diagnostics.model.network.links import distances, links
+from pyovn.diagnostics.model.network.links import distances, has_gateway, links
 from pyovn.diagnostics.model.network.prefixes import ANY_ADDRESS, MULTICAST, subnets, union
 from pyovn.diagnostics.model.network.ranges import NOTHING, RangeSet, exactly
 from pyovn.diagnostics.model.network.view import MACHINES, PAIRED, ReadNetwork
@@ -40,6 +48,12 @@ _UNROUTED = {
 """The link-local and multicast addresses, keyed by whether they are IPv6."""
 
 
+class _SnatRule(NamedTuple):
+    sources: RangeSet
+    port: str | None
+    """The port to which the rule is limited."""
+
+
 class _Router(NamedTuple):
     """The configuration of a router for one address family."""
 
@@ -47,19 +61,27 @@ class _Router(NamedTuple):
     networks: dict[str, RangeSet]
     """The subnets of each port."""
     nat: list[nb.NAT]
-    snat: list[tuple[RangeSet, str]]
-    """The sources of each SNAT rule that applies to all destinations, and the port to which it is limited, if any."""
+    snat: list[_SnatRule]
+    """The SNAT rules that apply to all destinations."""
     routes: list[tuple[PortAddress, nb.LogicalRouterStaticRoute]]
     """The static routes with their destinations. A route by source has all destinations."""
+
+
+class _IslandAddresses(NamedTuple):
+    subnets: RangeSet
+    """The subnets of the island's routers."""
+    hidden: RangeSet
+    """The sources of their SNAT rules."""
 
 
 def forwarded_between(network: ReadNetwork, source: str, target: str, ipv6: bool) -> RangeSet:
     """The destinations for which physical routers may forward packets from one logical switch to another."""
     if not knows_all_routes(network, source):
         return ANY_ADDRESS[ipv6]
-    return subnets(
-        (route.prefix for router in network.outside.router for route in routes_onto(network, router, target)), ipv6=ipv6
-    )
+    prefixes = []
+    for router in network.outside.router:
+        prefixes += [route.prefix for route in routes_onto(network, router, target)]
+    return subnets(prefixes, ipv6=ipv6)
 
 
 @remembered
@@ -67,24 +89,31 @@ def routes_into(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, Rang
     """For each MAC address of a switch's routers and distributed floating IPs, the destinations that an external router
     may send to it.
     """
-    found: dict[int, RangeSet] = {}
+    destinations: dict[int, RangeSet] = {}
+
+    def add(mac: int, addresses: RangeSet) -> None:
+        destinations[mac] = destinations.get(mac, NOTHING) | addresses
+
     for port in dict.fromkeys(port for port, _ in network.routers(switch)):
         router = _router(network, port.datapath, ipv6)
-        own = addresses_in(port.addresses)
         if router is None:
             continue
-        floating = addresses_in(
-            tuple(f"{mac} {row.external_ip}" for row in router.nat for mac in present(row.external_mac))
-        )
-        stated = (
-            route for each in stated_routers(network, switch) for route in each.routes if route.via in map(str, own)
-        )
-        taken = _taken_in(network, router, port, switch, ipv6=ipv6) | subnets(
-            (address_of(route.prefix) for route in stated), ipv6=ipv6
-        )
-        for mac, addresses in ((own[0].mac, taken), *((each.mac, _hosts([each], ipv6=ipv6)) for each in floating)):
-            found[mac] = found.get(mac, NOTHING) | addresses
-    return found
+        port_mac = addresses_in(port.addresses)[0].mac
+        add(port_mac, _taken_in(network, router, port, switch, ipv6=ipv6))
+        add(port_mac, _stated_routes_via(network, switch, port, ipv6=ipv6))
+        entries = [f"{rule.external_mac} {rule.external_ip}" for rule in router.nat if rule.external_mac is not None]
+        for floating in addresses_in(tuple(entries)):
+            add(floating.mac, _exact_addresses([floating], ipv6=ipv6))
+    return destinations
+
+
+def _stated_routes_via(network: ReadNetwork, switch: str, port: LogicalPort, *, ipv6: bool) -> RangeSet:
+    """The prefixes that the user's physical routers on a switch send to a router port."""
+    own = set(map(str, addresses_in(port.addresses)))
+    prefixes = []
+    for router in stated_routers(network, switch):
+        prefixes += [address_of(route.prefix) for route in router.routes if route.via in own]
+    return subnets(prefixes, ipv6=ipv6)
 
 
 @remembered
@@ -96,12 +125,13 @@ def tenant_of(network: ReadNetwork, datapath: str, ipv6: bool) -> tuple[frozense
     routers = _routers(network, island, ipv6=ipv6)
     if len(routers) != 1 or routers[0].row.policies or network.southbound.where(sb.LearnedRoute):
         return island, NOTHING
-    routed = subnets((prefix for prefix, row in routers[0].routes if prefix.mask or row.policy == "src-ip"), ipv6=ipv6)
-    inner = _ports_off_physical_networks(network)
-    kept, others = (
-        union(some for name, some in routers[0].networks.items() if (name in inner) == each) for each in (True, False)
-    )
-    return island, kept - others - routed
+    (router,) = routers
+    # A default route by destination never outranks a connected subnet, but any other route may.
+    routed = subnets((prefix for prefix, row in router.routes if prefix.mask or row.policy == "src-ip"), ipv6=ipv6)
+    inner_ports = _ports_off_physical_networks(network)
+    inner = union(subnet for port, subnet in router.networks.items() if port in inner_ports)
+    outer = union(subnet for port, subnet in router.networks.items() if port not in inner_ports)
+    return island, inner - outer - routed
 
 
 @remembered
@@ -127,12 +157,14 @@ def routes_with_vms(
     routes = defaultdict(RangeSet, routes_into(network, switch, ipv6))
     for port in network.ports(switch):
         if port.name in vms and port.kind in MACHINES:
-            routes[mac_in(port.addresses)] |= routed_to(network, switch, ipv6) | vms[port.name] - _UNROUTED[ipv6]
-    for port in filter(None, map(network.port, next_hops)):
-        islands = {_islands(network)[side.datapath] for side, _ in network.routers(port.datapath)}
-        for (side, own), island in product(network.routers(switch), islands):
-            if side.datapath in island and own.ipv6 == ipv6:
-                routes[own.mac] |= routed_to_vm(network, port, ipv6=ipv6) - _behind(network, island, ipv6)[1]
+            routable = vms[port.name] - _UNROUTED[ipv6]
+            routes[mac_in(port.addresses)] |= routed_to(network, switch, ipv6) | routable
+    for vm in filter(None, map(network.port, next_hops)):
+        islands = {_islands(network)[router_port.datapath] for router_port, _ in network.routers(vm.datapath)}
+        for (router_port, address), island in product(network.routers(switch), islands):
+            if router_port.datapath in island and address.ipv6 == ipv6:
+                hidden = _addresses_of_island(network, island, ipv6).hidden
+                routes[address.mac] |= routed_to_vm(network, vm, ipv6=ipv6) - hidden
     return routes
 
 
@@ -152,23 +184,34 @@ def _taken_in(network: ReadNetwork, router: _Router, port: LogicalPort, switch: 
 
     Those that would only be routed out again are left out.
     """
-    own = _hosts(addresses_in(port.addresses), ipv6=ipv6)
-    known = routed_to(network, switch, ipv6)
-    connected = union(some for name, some in router.networks.items() if name != port.name)
+    own = _exact_addresses(addresses_in(port.addresses), ipv6=ipv6)
+    known_outside = routed_to(network, switch, ipv6)
+    connected = union(subnet for name, subnet in router.networks.items() if name != port.name)
     routed = _routed_inward(network, router, port, ipv6=ipv6)
     vips = _vips(network, tuple(router.row.load_balancer), ipv6) | _grouped_vips(network, ipv6)
-    found = own | _hosts((parse_address(row.external_ip) for row in router.nat), ipv6=ipv6)
-    found |= (connected | routed | vips) & known
+    nat_addresses = _exact_addresses((parse_address(rule.external_ip) for rule in router.nat), ipv6=ipv6)
+
+    # First the addresses that need no further route outside: public ones, and those of the switch's own subnets.
+    taken = own | nat_addresses | ((connected | routed | vips) & known_outside)
     # Without an address of this family, the port cannot be the next hop of a route.
     if not own:
-        return found
-    is_gateway = port.kind == "l3gateway" or PortOptions.chassis_redirect_port in port.options
-    hidden = union(sources for sources, name in router.snat if name in ("", port.name) or not is_gateway)
-    inside, translated = _behind(network, _islands(network)[port.datapath], ipv6) if routed else (connected, NOTHING)
+        return taken
+
+    # Then the private subnets that SNAT does not hide.
+    is_gateway = has_gateway(port)
+    hidden = union(rule.sources for rule in router.snat if not is_gateway or rule.port in (None, port.name))
+    if routed:
+        island = _addresses_of_island(network, _islands(network)[port.datapath], ipv6)
+    else:
+        island = _IslandAddresses(subnets=connected, hidden=NOTHING)
     # A subnet behind another router, such as a peer, is also hidden if that router has SNAT for it.
-    found |= (connected | (routed & inside) - translated) - hidden
+    behind_other_routers = (routed & island.subnets) - island.hidden
+    taken |= (connected | behind_other_routers) - hidden
+
     # The other private VIPs of a gateway router are the cluster IPs of Kubernetes, which are not routed outside.
-    return found if port.kind == "l3gateway" else found | vips - inside
+    if port.kind != "l3gateway":
+        taken |= vips - island.subnets
+    return taken
 
 
 def _routed_inward(network: ReadNetwork, router: _Router, port: LogicalPort, *, ipv6: bool) -> RangeSet:
@@ -179,11 +222,10 @@ def _routed_inward(network: ReadNetwork, router: _Router, port: LogicalPort, *, 
     on_link = addresses_in(port.addresses)
     for prefix, row in router.routes:
         hop = parse_address(row.nexthop)
-        is_outward = (
-            row.output_port == port.name
-            if row.output_port is not None
-            else hop is None or any(own.covers(hop) for own in on_link)
-        )
+        if row.output_port is not None:
+            is_outward = row.output_port == port.name
+        else:
+            is_outward = hop is None or any(own.covers(hop) for own in on_link)
         if not is_outward:
             prefixes.append(prefix)
     return subnets(prefixes, ipv6=ipv6)
@@ -211,7 +253,7 @@ def _router(network: ReadNetwork, datapath: str, ipv6: bool) -> _Router | None:
 
 def _snat_rules(
     network: ReadNetwork, nat: list[nb.NAT], networks: dict[str, RangeSet], *, ipv6: bool
-) -> Iterator[tuple[RangeSet, str]]:
+) -> Iterator[_SnatRule]:
     for row in nat:
         external = parse_address(row.external_ip)
         if row.type != "snat" or external is None or external.ipv6 != ipv6:
@@ -219,15 +261,21 @@ def _snat_rules(
         outport = match_uses(row.match or "").only_port("outport")
         if (row.match and not outport) or row.allowed_ext_ips or row.exempted_ext_ips:
             continue
-        named = (
-            [outport]
-            if outport
-            else [port.name for port in _rows(network, nb.LogicalRouterPort, present(row.gateway_port))]
-        )
-        # Of several distributed gateway ports, a rule belongs to the one in whose subnet its external address is.
-        near = (network.port(name) for name, some in networks.items() if some.has(external.ip))
-        named = named or [port.name for port in near if port and PortOptions.chassis_redirect_port in port.options]
-        yield subnets([parse_address(row.logical_ip)], ipv6=ipv6), named[0] if named else ""
+        sources = subnets([parse_address(row.logical_ip)], ipv6=ipv6)
+        yield _SnatRule(sources, outport or _gateway_port_of(network, row, external, networks))
+
+
+def _gateway_port_of(
+    network: ReadNetwork, rule: nb.NAT, external: PortAddress, networks: dict[str, RangeSet]
+) -> str | None:
+    """The distributed gateway port that a NAT rule names, or else the one whose subnet has its external address."""
+    for row in _rows(network, nb.LogicalRouterPort, present(rule.gateway_port)):
+        return row.name
+    for name, subnet in networks.items():
+        port = network.port(name) if subnet.has(external.ip) else None
+        if port and PortOptions.chassis_redirect_port in port.options:
+            return name
+    return None
 
 
 @remembered
@@ -243,18 +291,19 @@ def _islands(network: ReadNetwork) -> dict[str, frozenset[str]]:
 
 
 @remembered
-def _behind(network: ReadNetwork, island: frozenset[str], ipv6: bool) -> tuple[RangeSet, RangeSet]:
-    """The subnets of the routers among some datapaths, and the sources of their SNAT rules."""
-    routers = _routers(network, island, ipv6=ipv6)
-    return union(some for each in routers for some in each.networks.values()), union(
-        some for each in routers for some, _ in each.snat
-    )
+def _addresses_of_island(network: ReadNetwork, island: frozenset[str], ipv6: bool) -> _IslandAddresses:
+    port_subnets: list[RangeSet] = []
+    snat_sources: list[RangeSet] = []
+    for router in _routers(network, island, ipv6=ipv6):
+        port_subnets += router.networks.values()
+        snat_sources += [rule.sources for rule in router.snat]
+    return _IslandAddresses(union(port_subnets), union(snat_sources))
 
 
 @remembered
 def _vips(network: ReadNetwork, balancers: tuple[str, ...], ipv6: bool) -> RangeSet:
     vips = (vip for row in _rows(network, nb.LoadBalancer, list(balancers)) for vip, _ in vips_of(network, row))
-    return _hosts((parse_address(without_port(vip)) for vip in vips), ipv6=ipv6)
+    return _exact_addresses((parse_address(without_port(vip)) for vip in vips), ipv6=ipv6)
 
 
 @remembered
@@ -274,5 +323,5 @@ def _by_uuid(network: ReadNetwork, table: type[T]) -> dict[str, T]:
     return {row.uuid: row for row in network.northbound.where(table, columns=_COLUMNS.get(table))}
 
 
-def _hosts(addresses: Iterable[PortAddress | None], *, ipv6: bool) -> RangeSet:
+def _exact_addresses(addresses: Iterable[PortAddress | None], *, ipv6: bool) -> RangeSet:
     return exactly(each.ip for each in addresses if each and each.ipv6 == ipv6)

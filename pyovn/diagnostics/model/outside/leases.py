@@ -1,4 +1,9 @@
-"""The subnets and routes that DHCPv4 gives to VMs."""
+"""The subnets and routes that DHCPv4 gives to VMs.
+
+For 10.0.0.0/24 with `router=10.0.0.1` and `classless_static_route={10.9.0.0/16,10.0.0.7}`, the lease has two routes:
+10.0.0.0/24 is `ON_LINK`, and 10.9.0.0/16 goes to 10.0.0.7. It has no default route, because a client that gets
+classless routes ignores the option `router`.
+"""
 
 from __future__ import annotations
 
@@ -42,9 +47,12 @@ def routing_tables(options: Mapping[str, str]) -> list[list[tuple[str, str]]]:
 
     One that gets classless routes ignores `router` (RFC 3442).
     """
-    return [list(zip(words[::2], words[1::2])) for key in ROUTES if (words := _words(options, key))] or [
-        default_routes(options)
-    ]
+    tables = []
+    for key in ROUTES:
+        # The option is a flat list: prefix, next hop, prefix, next hop.
+        if words := _words(options, key):
+            tables.append(list(zip(words[::2], words[1::2])))
+    return tables or [default_routes(options)]
 
 
 def _words(options: Mapping[str, str], key: str) -> list[str]:
@@ -69,24 +77,33 @@ def with_options(network: ReadNetwork, ports: Iterable[LogicalPort]) -> Iterator
 @remembered
 def leases(network: ReadNetwork, switch: str, number: int | None = None) -> list[Lease]:
     """The leases of a switch's VMs, or that of the port with this number."""
-    users: dict[str, tuple[nb.DHCPOptions, list[int]]] = {}
+    rows: dict[str, nb.DHCPOptions] = {}
+    port_numbers: dict[str, list[int]] = {}
     for port, row in clients(network, switch, number):
-        users.setdefault(row.uuid, (row, []))[1].append(network.port_number(port.name))
+        rows.setdefault(row.uuid, row)
+        port_numbers.setdefault(row.uuid, []).append(network.port_number(port.name))
+
     found = []
-    for row, numbers in users.values():
-        if (subnet := parse_address(row.cidr)) and not subnet.ipv6:
-            parsed = ((parse_address(prefix), parse_address(hop)) for prefix, hop in routing_tables(row.options)[0])
-            # With this netmask, a VM sends everything to its router, as on Incus's `l3only` networks.
-            routes = [] if _words(row.options, "netmask") == ["255.255.255.255"] else [(subnet, ON_LINK)]
-            routes += ((prefix, hop.ip) for prefix, hop in parsed if prefix and hop)
-            if not default_routes(row.options):
-                routes.append((PortAddress(0, False, 0), NO_ROUTE))
-            found.append(
-                Lease(
-                    row,
-                    subnet,
-                    sorted(routes, key=lambda route: -route[0].mask),
-                    merge((each, each) for each in numbers),
-                )
-            )
+    for uuid, row in rows.items():
+        subnet = parse_address(row.cidr)
+        if subnet and not subnet.ipv6:
+            ports = merge((port, port) for port in port_numbers[uuid])
+            found.append(Lease(row, subnet, _routes(row.options, subnet), ports))
     return found
+
+
+def _routes(options: Mapping[str, str], subnet: PortAddress) -> list[tuple[PortAddress, int]]:
+    """The value of `Lease.routes`."""
+    routes = []
+    # With this netmask, a VM sends everything to its router, as on Incus's `l3only` networks.
+    if _words(options, "netmask") != ["255.255.255.255"]:
+        routes.append((subnet, ON_LINK))
+    for prefix_text, hop_text in routing_tables(options)[0]:
+        prefix = parse_address(prefix_text)
+        hop = parse_address(hop_text)
+        if prefix and hop:
+            routes.append((prefix, hop.ip))
+    if not default_routes(options):
+        everywhere = PortAddress(ip=0, ipv6=False, mask=0)
+        routes.append((everywhere, NO_ROUTE))
+    return sorted(routes, key=lambda route: -route[0].mask)

@@ -2,14 +2,19 @@
 
 By default, a machine is where the routers' routes send its address, or else on the physical network that is nearest to
 the other end of its connection.
+
+    switch public, with the localnet port public-physnet ── router r1 ── switch web ── vm1, floating IP 192.0.2.50
+
+For packets from the internet to vm1, `ways_in` returns public-physnet, and vm1 with the address 192.0.2.50. If the user
+has stated that the sender is on a tenant's VLAN, it returns that switch's localnet port, and vm1 with its own address.
 """
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from itertools import chain
 
+from pyovn.diagnostics.model.database.fetch import present
 from pyovn.diagnostics.model.database.memory import remembered
 from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.endpoints.lookup import INTERNET, End, gateways_of_one_host, guest_addresses, ips_of
@@ -65,22 +70,36 @@ def ways_in(
     """
     stated = stated_ports(network, sender) or beside_stated_router(network, sender)
     is_translated = is_translated and not _is_routed(network, sender, goal)
-    ports = (
-        []
-        if is_on_internet(network, sender)
-        else stated or ports_toward_zone(network, sender) or inner_entries(network, sender, goal)
-    )
-    if ports and (home := goal.port.datapath if goal.port else next(iter(translating(network, goal.key)), "")):
-        far = distances(network, home)
-        ports = sorted((port for port in ports if port.datapath in far), key=lambda port: far[port.datapath]) or stated
+
+    # First look for a place that the user or the routes give to the sender.
+    ports: list[LogicalPort] = []
+    if not is_on_internet(network, sender):
+        ports = stated or ports_toward_zone(network, sender) or inner_entries(network, sender, goal)
+    if ports:
+        ports = _nearest_first(network, ports, goal) or stated
     if stated and is_translated and is_provider_network(network, ports[0].datapath):
         goal = seen_from_outside(network, goal)
     if ports:
-        bridged_ports = [each for each in _segments_for(network, ports[0], goal) if each in stated]
-        return bridged_ports or ports[:1], goal
-    goal = seen_from_outside(network, goal) if is_translated else goal
-    entries = _entries_of_one_host(network, goal) or filter(None, [_entry_of(network, sender, goal)])
-    return [each for entry in entries for each in _segments_for(network, entry, goal)], goal
+        stated_segments = [port for port in _segments_for(network, ports[0], goal) if port in stated]
+        return stated_segments or ports[:1], goal
+
+    # Otherwise the sender is on the physical network in front of the goal.
+    if is_translated:
+        goal = seen_from_outside(network, goal)
+    entries = _entries_of_one_host(network, goal) or present(_entry_of(network, sender, goal))
+    for entry in entries:
+        ports = ports + _segments_for(network, entry, goal)
+    return ports, goal
+
+
+def _nearest_first(network: ReadNetwork, ports: list[LogicalPort], goal: End) -> list[LogicalPort]:
+    """The ports that are linked to the goal, by their distance. All of them if the goal has no switch or router."""
+    homes = [goal.port.datapath] if goal.port else translating(network, goal.key)
+    if not homes:
+        return ports
+    distance = distances(network, homes[0])
+    linked = [port for port in ports if port.datapath in distance]
+    return sorted(linked, key=lambda port: distance[port.datapath])
 
 
 def stated_ports(network: ReadNetwork, end: End) -> list[LogicalPort]:
@@ -110,20 +129,25 @@ def is_on_internet(network: ReadNetwork, end: End) -> bool:
     """
     if end.key == INTERNET.key:
         return True
-    address = None if end.port or network.port(end.key) else parse_address(next(iter(end.addresses), ""))
-    if (
-        address is None
-        or is_private(str(address))
-        or end.key in stated_machines(network)
-        or is_inside_address(network, end)
-    ):
+    if end.port or network.port(end.key) or not end.addresses:
         return False
-    subnets_near = [own for _, own in router_addresses(network)]
-    subnets_near += (
-        route.prefix for router in network.outside.router for route in routing_table(router) if route.prefix.mask
-    )
-    is_inner = any(place.is_likely for place in exits_toward(network, end))
-    return not (is_inner or ports_toward_zone(network, end) or any(subnet.covers(address) for subnet in subnets_near))
+    address = parse_address(end.addresses[0])
+    if address is None or is_private(str(address)):
+        return False
+    if end.key in stated_machines(network) or is_inside_address(network, end):
+        return False
+    known_subnets = [own for _, own in router_addresses(network)] + _stated_prefixes(network)
+    if any(place.is_likely for place in exits_toward(network, end)) or ports_toward_zone(network, end):
+        return False
+    return not any(subnet.covers(address) for subnet in known_subnets)
+
+
+def _stated_prefixes(network: ReadNetwork) -> list[PortAddress]:
+    """The subnets and routes of the user's physical routers, without default routes."""
+    prefixes = []
+    for router in network.outside.router:
+        prefixes += [route.prefix for route in routing_table(router) if route.prefix.mask]
+    return prefixes
 
 
 def uplinks_of(network: ReadNetwork, sender: End) -> frozenset[str]:
@@ -137,14 +161,11 @@ def uplinks_of(network: ReadNetwork, sender: End) -> frozenset[str]:
 
 def _is_routed(network: ReadNetwork, sender: End, goal: End) -> bool:
     """Whether the user has named the goal by an address to which a stated route leads from this sender."""
-    if (
-        not network.outside.router
-        or goal.name not in goal.addresses
-        or (is_private(goal.name) and is_on_internet(network, sender))
-    ):
+    if not network.outside.router or goal.name not in goal.addresses:
         return False
-    prefixes = (route.prefix for router in network.outside.router for route in routing_table(router))
-    return any(prefix.mask and prefix.covers(address_of(goal.name)) for prefix in prefixes)
+    if is_private(goal.name) and is_on_internet(network, sender):
+        return False
+    return any(prefix.covers(address_of(goal.name)) for prefix in _stated_prefixes(network))
 
 
 def _segments_for(network: ReadNetwork, entry: LogicalPort, goal: End) -> list[LogicalPort]:
@@ -164,19 +185,23 @@ def _segments_for(network: ReadNetwork, entry: LogicalPort, goal: End) -> list[L
 def _announcing(network: ReadNetwork, switch: str, goal: End) -> list[LogicalPort | None]:
     """The ports whose hosts take the packets for an endpoint from a switch's physical network."""
     address = next(iter(goal.addresses), "")
-    sides = network.routers(switch)
-    routers = {*translating(network, address), *(port.datapath for port, own in sides if str(own) == address)}
+    router_ports = network.routers(switch)
+    routers = set(translating(network, address))
+    routers.update(port.datapath for port, own in router_ports if str(own) == address)
     if goal.port and not routers:
         if goal.port.datapath == switch:
             return [goal.port]
-        routers = toward_outside(network, goal.port.datapath)[0]
-    machines = [
-        each.port for router in routers for each in distributed_addresses(network, router) if str(each.outer) == address
-    ]
-    gateways = [
-        PortOptions.chassis_redirect_port(port.options) or port.name for port, _ in sides if port.datapath in routers
-    ]
-    return list(map(network.port, machines or gateways))
+        routers, _ = toward_outside(network, goal.port.datapath)
+
+    # A distributed floating IP is on the host of its VM, and any other address on the router's gateway.
+    names = []
+    for router in routers:
+        names += [ip.port for ip in distributed_addresses(network, router) if str(ip.outer) == address]
+    if not names:
+        for port, _ in router_ports:
+            if port.datapath in routers:
+                names.append(PortOptions.chassis_redirect_port(port.options) or port.name)
+    return list(map(network.port, names))
 
 
 def _entries_of_one_host(network: ReadNetwork, goal: End) -> list[LogicalPort]:
@@ -198,34 +223,53 @@ def _owner_counts(network: ReadNetwork) -> Counter[int]:
 
 
 def _entry_of(network: ReadNetwork, sender: End, goal: End) -> LogicalPort | None:
-    """The port by which packets from a physical network enter for an endpoint.
+    """The port by which packets from a physical network enter for an endpoint."""
+    address = parse_address(goal.addresses[0]) if goal.addresses else None
+    candidates: list[LogicalPort] = []
+    for datapath in _datapaths_of_goal(network, goal, address):
+        if candidates := _nearest_outside(network, datapath):
+            break
+    if len(candidates) < 2:
+        return candidates[0] if candidates else None
 
-    Of several, that with the sender's subnet.
-    """
-    asked = parse_address(goal.addresses[0]) if goal.addresses else None
-    near = list(external_addresses(network).get(str(asked), ()))
+    # A tenant's VLAN can be as near to a router as its provider network. The following tests choose, in this order.
+    with_goal_subnet = []
+    for port in candidates:
+        if address and any(own.covers(address) for _, own in network.routers(port.datapath)):
+            with_goal_subnet.append(port)
+    with_sender_subnet = uplinks_of(network, sender)
+    for port in candidates:
+        if port.datapath in with_sender_subnet and not (with_goal_subnet and _has_detour(network, port.datapath)):
+            return port
+    for port in with_goal_subnet:
+        if not is_routed_only_by_ovn(network, port.datapath):
+            return port
+    for port in candidates:
+        if is_provider_network(network, port.datapath):
+            return port
+    return with_goal_subnet[0] if with_goal_subnet else candidates[0]
+
+
+def _datapaths_of_goal(network: ReadNetwork, goal: End, address: PortAddress | None) -> list[str]:
+    """The switches and routers at which the packets for an endpoint must arrive, the most specific first."""
+    own_switch = [goal.port.datapath] if goal.port else []
+    if address is None:
+        return own_switch
+    text = str(address)
+    if nat_routers := external_addresses(network).get(text):
+        return nat_routers + own_switch
+
     # Packets for a VIP enter at the router that has it, even if the backend's own switch has a physical network.
-    if (
-        asked is not None
-        and not near
-        and (goal.port is None or (str(asked) not in ips_of(goal.port) and str(asked) in balanced(network)))
-    ):
-        near = [port.datapath for name in router_port_for(network, asked) if (port := network.port(name))]
-        near = near or [each for each in translating(network, str(asked)) if network.datapath(each).is_router]
-    if goal.port:
-        near.append(goal.port.datapath)
-    if asked is not None and not near and str(asked) in balanced(network):
-        near = [*translating(network, str(asked)), *physical_ports(network)]
-    found = next(filter(None, (_nearest_outside(network, datapath) for datapath in near)), [])
-    on_link = [port for port in found for _, own in network.routers(port.datapath) if asked and own.covers(asked)]
-    # A tenant's VLAN can be as near to a router as its provider network.
-    providers = (port for port in found if len(found) == 1 or is_provider_network(network, port.datapath))
-    shared = (port for port in on_link if not is_routed_only_by_ovn(network, port.datapath))
-    near_sender = uplinks_of(network, sender) if len(found) > 1 else frozenset()
-    beside_sender = (
-        port for port in found if port.datapath in near_sender and not (on_link and _has_detour(network, port.datapath))
-    )
-    return next(chain(beside_sender, shared, providers, on_link, found), None)
+    routers = []
+    if goal.port is None or (text not in ips_of(goal.port) and text in balanced(network)):
+        routers = [port.datapath for name in router_port_for(network, address) if (port := network.port(name))]
+        if not routers:
+            routers = [uuid for uuid in translating(network, text) if network.datapath(uuid).is_router]
+    if routers or own_switch:
+        return routers + own_switch
+    if text in balanced(network):
+        return [*translating(network, text), *physical_ports(network)]
+    return []
 
 
 def _has_detour(network: ReadNetwork, switch: str) -> bool:
@@ -258,6 +302,7 @@ def addresses_elsewhere(network: ReadNetwork, port: LogicalPort) -> Sequence[Ran
         return union([placed, unused_neighbors(network, port), *_unrouted_subnets(network, port.datapath)]).ranges()
     if port.name in network.guests and network.guests[port.name].complete:
         own = [*map(address_of, guest_addresses(network, port)), *_virtual_addresses(network, port)]
+        # As numbers, the IPv6 addresses include the IPv4 ones.
         return (ANY_ADDRESS[True] - exactly(address.ip for address in own)).ranges()
     if node := node_of(network, port.name):
         # A node returns the packets for services to its gateway router. Any other VIP is the address of some node.

@@ -220,13 +220,11 @@ def routed_to(network: ReadNetwork, switch: str, ipv6: bool) -> RangeSet:
     addresses. If the switch has no router, any unicast address.
     """
     own = [address for _, address in network.routers(switch)]
-    own += [
-        route.source
-        for router in stated_routers(network, switch)
-        for route in routes_onto(network, router, switch)
-        if own
-    ]
-    return PUBLIC[ipv6] | subnets(own, ipv6=ipv6) if own else ANY_ADDRESS[ipv6] - MULTICAST[ipv6]
+    if not own:
+        return ANY_ADDRESS[ipv6] - MULTICAST[ipv6]
+    for router in stated_routers(network, switch):
+        own += [route.source for route in routes_onto(network, router, switch)]
+    return PUBLIC[ipv6] | subnets(own, ipv6=ipv6)
 
 
 class PossibleRoute(NamedTuple):
@@ -303,13 +301,16 @@ def follow_routes(
 
     `split` divides packets by whether they are for a prefix.
     """
-    table = [] if any(router is passed for passed, _ in before) else routing_table(router)
+    is_loop = any(router is passed for passed, _ in before)
+    table = [] if is_loop else routing_table(router)
     for _, routes in groupby(table, lambda route: route.prefix.mask):
-        unrouted = packets
+        # All routes of one length see the same packets, because a router may choose any of them.
+        without_longer_route = packets
         for route in routes:
-            if not (routed := split(route.prefix, unrouted)[0]):
+            routed, _ = split(route.prefix, without_longer_route)
+            if not routed:
                 continue
-            packets = split(route.prefix, packets)[1]
+            _, packets = split(route.prefix, packets)
             if other := _next_router(network, route):
                 yield from follow_routes(network, other, routed, split, (*before, (router, route)))
             else:

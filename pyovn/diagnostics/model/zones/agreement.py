@@ -68,9 +68,8 @@ class Homes:
         for zone in zones:
             for port in zone.ports.values():
                 if port.type != "remote" and port.datapath in zone.switches:
-                    self.by_switch.setdefault(zone.switches[port.datapath], {}).setdefault(
-                        port.logical_port, []
-                    ).append(Home(zone, port))
+                    by_port = self.by_switch.setdefault(zone.switches[port.datapath], {})
+                    by_port.setdefault(port.logical_port, []).append(Home(zone, port))
 
     def of(self, zone: ZoneRows, remote: sb.PortBinding) -> Home | None:
         """The port that a remote port stands for. While a VM migrates, two zones have it."""
@@ -117,9 +116,10 @@ def tunnel_fault(zone: ZoneRows, remote: sb.PortBinding, home: Home) -> str:
     none.
     """
     there = f"in zone {home.zone.name}"
-    keys = [each.table(sb.DatapathBinding)[port.datapath].tunnel_key for each, port in ((zone, remote), home)]
-    if keys[0] != keys[1]:
-        return f"its switch has the tunnel key {keys[0]}, but {keys[1]} {there}"
+    key_here = zone.table(sb.DatapathBinding)[remote.datapath].tunnel_key
+    key_there = home.zone.table(sb.DatapathBinding)[home.port.datapath].tunnel_key
+    if key_here != key_there:
+        return f"its switch has the tunnel key {key_here}, but {key_there} {there}"
     if remote.tunnel_key != home.port.tunnel_key:
         return f"it has the tunnel key {remote.tunnel_key}, but {home.port.tunnel_key} {there}"
     chassis = zone.chassis_of(remote)
@@ -238,11 +238,11 @@ def _stale_sets(zones: Sequence[ZoneRows]) -> Iterator[Disagreement]:
         usual = Counter(contents).most_common(1)[0][0]
         other = some[contents.index(usual)][0].name
         for (zone, row), own in zip(some, contents):
-            parts = [
-                f"{verb} {some_of(sorted(members))}"
-                for verb, members in (("lacks", usual - own), ("has", own - usual))
-                if members
-            ]
+            parts = []
+            if missing := usual - own:
+                parts.append(f"lacks {some_of(sorted(missing))}")
+            if extra := own - usual:
+                parts.append(f"has {some_of(sorted(extra))}")
             if parts:
                 owner = row.external_ids.get("k8s.ovn.org/name", name)
                 yield Disagreement(

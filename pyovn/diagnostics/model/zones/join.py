@@ -2,6 +2,10 @@
 
 Names, UUIDs and tunnel keys that several zones use are made unique. A host that is remote in one zone and real in
 another gets one row. Each remote port gets an option that names the real port, or else says why the path ends there.
+
+For example, the zones a and b each have a VM `web`, and a copy of a transit switch with a's port `ts-a`. The VMs become
+`web.a` and `web.b`. The real port keeps the name `ts-a`, and b's remote copy becomes `ts-a.in_zone_1`, with the option
+`HOME` set to `ts-a`. `unmarked` removes such suffixes from the output.
 """
 
 from __future__ import annotations
@@ -89,19 +93,24 @@ class Joined:
         return command.rewritten(restored)
 
     def _name_ports(self) -> None:
-        names = {zone: _port_types(zone) for zone in self.zones}
-        machines = Counter(name for types in names.values() for name, kind in types.items() if kind in MACHINES)
-        taken = set(machines)
+        types = {zone: _port_types(zone) for zone in self.zones}
+        vm_names = Counter[str]()
+        for zone in self.zones:
+            vm_names.update(name for name, kind in types[zone].items() if kind in MACHINES)
+
+        taken = set(vm_names)
+        # Real ports come first, so that they keep their names, and their remote copies are renamed.
         for is_remote in (False, True):
             for number, zone in enumerate(self.zones):
-                for name, kind in names[zone].items():
-                    if kind in MACHINES and machines[name] > 1:
-                        self.renamings[zone].ports[name] = (
-                            f"{name}.{re.sub(r'[^A-Za-z0-9_.-]+', '-', zone.name).strip('-.')}"
-                        )
-                    elif kind not in MACHINES and (kind == "remote") == is_remote:
+                new_names = self.renamings[zone].ports
+                suffix = re.sub(r"[^A-Za-z0-9_.-]+", "-", zone.name).strip("-.")
+                for name, kind in types[zone].items():
+                    if kind in MACHINES:
+                        if vm_names[name] > 1:
+                            new_names[name] = f"{name}.{suffix}"
+                    elif (kind == "remote") == is_remote:
                         if name in taken:
-                            self.renamings[zone].ports[name] = f"{name}{_MARK}{number}"
+                            new_names[name] = f"{name}{_MARK}{number}"
                         taken.add(name)
 
     def _name_sets(self) -> None:
@@ -117,7 +126,9 @@ class Joined:
         kept: set[str] = set()
         for number, zone in enumerate(self.zones):
             rows = {row.name: row.uuid for row in zone.table(sb.AddressSet).values()}
-            self._dropped |= {(zone, rows[name]) for name in equal if number}
+            if number > 0:
+                self._dropped |= {(zone, rows[name]) for name in equal}
+            # The first zone that has a set keeps its name.
             own = (rows.keys() - kept) | equal
             self.renamings[zone].sets = {name: f"{name}{_MARK}{number}" for name in contents if name not in own}
             kept |= own
@@ -130,7 +141,9 @@ class Joined:
         taken: set[str] = set()
         for number, zone in enumerate(self.zones):
             own = {row.uuid for row in (*zone.northbound, *zone.southbound)} - {NO_UUID}
-            self.renamings[zone].uuids = {uuid: f"{uuid[:14]}{0xF000 + number:x}{uuid[18:]}" for uuid in own & taken}
+            # The third group of a random UUID begins with 4, so one that begins with f is free.
+            third_group = f"{0xF000 + number:x}"
+            self.renamings[zone].uuids = {uuid: uuid[:14] + third_group + uuid[18:] for uuid in own & taken}
             taken |= own
 
     def _merge_hosts(self) -> None:

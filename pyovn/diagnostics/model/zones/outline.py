@@ -173,4 +173,7 @@ def _address_of(vip: str) -> str:
 
 def canonical(word: str) -> str:
     """The spelling that a word has in an outline. Only an IPv6 address has several."""
-    return plain_address(word) or word if "::" in word or word.count(":") == 7 else word
+    may_be_ipv6 = "::" in word or word.count(":") == 7
+    if not may_be_ipv6:
+        return word
+    return plain_address(word) or word
