@@ -1,4 +1,9 @@
-"""Splits the difference between two states into edits, and builds the states in which only some of them are made."""
+"""Splits the difference between two states into edits, and builds the states in which only some of them are made.
+
+For example, one commit adds two ACLs to a switch and sets one of its options. That is three edits: two members of the
+column `acls`, and one key of `other_config`. `reverted` with the first gives a state that has the second ACL and the
+option.
+"""
 
 from __future__ import annotations
 
@@ -32,23 +37,29 @@ class Edit(NamedTuple):
 
 def edits_of(change: Change) -> Iterator[Edit]:
     key = (change.table, change.uuid)
-    referring = references(change.table)
     if change.old is None or change.new is None:
         row = change.old or change.new
         if row is not None and is_root(change.table):
             yield Edit(key)
-            for column in (name for name, reference in referring.items() if reference.is_set):
-                yield from (Edit(key, column, member) for member in elements(row, column))
+            for column in _sets_of_references(change.table):
+                for member in elements(row, column):
+                    yield Edit(key, column, member)
         return
     for column in changed_columns(change):
         old = getattr(change.old, column)
         new = getattr(change.new, column)
         if isinstance(old, dict):
-            yield from (Edit(key, column, name) for name in sorted({name for name, _ in old.items() ^ new.items()}))
-        elif isinstance(old, tuple) and (column in referring or max(len(old), len(new)) > FEW_VALUES):
-            yield from (Edit(key, column, member) for member in sorted({*old} ^ {*new}))
+            members = {name for name, _ in old.items() ^ new.items()}
+        elif isinstance(old, tuple) and (column in references(change.table) or max(len(old), len(new)) > FEW_VALUES):
+            members = set(old) ^ set(new)
         else:
-            yield Edit(key, column)
+            members = {None}
+        for member in sorted(members):
+            yield Edit(key, column, member)
+
+
+def _sets_of_references(table: type[Table]) -> list[str]:
+    return [column for column, reference in references(table).items() if reference.is_set]
 
 
 def edits_between(older: Rows, newer: Rows) -> list[Edit]:
@@ -57,25 +68,27 @@ def edits_between(older: Rows, newer: Rows) -> list[Edit]:
 
 def reverted(rows: Rows, older: Rows, edits: Iterable[Edit]) -> Rows:
     """A state with these edits taken back to the values of `older`."""
-    found = {key: row for key, row in older.items() if not is_root(key[0])} | rows
-    members: dict[Key, dict[str, set[Any]]] = {}
+    # A restored reference needs its old row. `_consistent` drops those that remain unused.
+    state = {(table, uuid): row for (table, uuid), row in older.items() if not is_root(table)} | rows
+    edited_members: dict[Key, dict[str, set[Any]]] = {}
     for key, column, member in edits:
+        table, _ = key
         if column:
-            members.setdefault(key, {}).setdefault(column, set()).add(member)
+            edited_members.setdefault(key, {}).setdefault(column, set()).add(member)
         elif key in older:
-            found[key] = replaced(
-                older[key], {name: () for name, reference in references(key[0]).items() if reference.is_set}, ""
-            )
+            # A deleted root row returns without its references, which are edits of their own.
+            state[key] = replaced(older[key], dict.fromkeys(_sets_of_references(table), ()), "")
         else:
-            found.pop(key, None)
-    for key, columns in members.items():
-        if key in found:
-            values = {
-                name: _value(getattr(found[key], name), getattr(older.get(key), name, ()), some)
-                for name, some in columns.items()
-            }
-            found[key] = replaced(found[key], values, "")
-    return _consistent(found)
+            state.pop(key, None)
+    for key, by_column in edited_members.items():
+        if key not in state:
+            continue
+        values = {}
+        for column, members in by_column.items():
+            old = getattr(older.get(key), column, ())
+            values[column] = _value(getattr(state[key], column), old, members)
+        state[key] = replaced(state[key], values, "")
+    return _consistent(state)
 
 
 def _value(now: Any, old: Any, members: set[Any]) -> Any:
@@ -84,8 +97,9 @@ def _value(now: Any, old: Any, members: set[Any]) -> Any:
         return old
     if isinstance(now, dict):
         kept = {name: value for name, value in now.items() if name not in members}
-        return dict(sorted((kept | {name: old[name] for name in members if name in old}).items()))
-    return tuple(sorted({*now} - members | {*old} & members))
+        restored = {name: old[name] for name in members if name in old}
+        return dict(sorted((kept | restored).items()))
+    return tuple(sorted((set(now) - members) | (set(old) & members)))
 
 
 def _consistent(rows: Rows) -> Rows:
@@ -111,21 +125,24 @@ def aligned(older: Rows, newer: Rows) -> Rows:
 
     Restoring a backup does that to all.
     """
-    gone = _by_identity(older, newer)
-    come = _by_identity(newer, older)
-    uuids = {old: new for identity, some in gone.items() for old, new in zip(some, come.get(identity, ()))}
-    if not uuids:
+    inserted = _by_identity(newer, older)
+    new_uuids: dict[Key, str] = {}
+    for identity, deleted in _by_identity(older, newer).items():
+        for old_key, (_, new_uuid) in zip(deleted, inserted.get(identity, ())):
+            new_uuids[old_key] = new_uuid
+    if not new_uuids:
         return older
-    found = {}
-    for key, row in older.items():
+    state = {}
+    for (table, old_uuid), row in older.items():
         values = values_of(row)
-        uuid = uuids.get(key, key)[1]
-        for column, reference in references(key[0]).items():
-            held = tuple(sorted(uuids.get((reference.target, each), (None, each))[1] for each in elements(row, column)))
-            values[column] = held if reference.is_set else next(iter(held), None)
-        moved = make(key[0], uuid, values.values())
-        found[key[0], uuid] = row if uuid == row.uuid and columns_of(moved) == columns_of(row) else moved
-    return found
+        for column, reference in references(table).items():
+            held = sorted(new_uuids.get((reference.target, uuid), uuid) for uuid in elements(row, column))
+            values[column] = tuple(held) if reference.is_set else next(iter(held), None)
+        uuid = new_uuids.get((table, old_uuid), old_uuid)
+        renumbered = make(table, uuid, values.values())
+        is_unchanged = uuid == row.uuid and columns_of(renumbered) == columns_of(row)
+        state[table, uuid] = row if is_unchanged else renumbered
+    return state
 
 
 def _by_identity(rows: Rows, others: Rows) -> dict[Hashable, list[Key]]:

@@ -4,6 +4,10 @@ matter.
 The verdict may have changed several times, and a long log has too many states to test each. So the search goes
 backwards through a sample of the states until one passes. It then bisects between all neighbors whose answers differ,
 because the traffic may also have passed between two different faults.
+
+A *position* is the number of commits that a state has, so commit 7 leads from position 7 to position 8. For example,
+the traffic passes at position 7 and at no later one. Commit 7 adds ten ACLs, and `smallest` finds the one without which
+it still passes. If taking that back from the present state does not help, later commits are causes too.
 """
 
 from __future__ import annotations
@@ -28,6 +32,7 @@ MAX_BETWEEN_FAULTS = 40
 """The limit on tests between two states in neither of which the traffic passes."""
 MAX_EDITS = 12
 """The reduction of a change stops when it has found so many necessary edits."""
+BEFORE_LOG = -1
 
 
 class Difference(NamedTuple):
@@ -91,7 +96,7 @@ class Search:
         for position in self._sample():
             if self._passes_at(position):
                 break
-        if self._bisect() >= 0:
+        if self._bisect() is not None:
             return self._in_log()
         if self._positions:
             return None
@@ -119,14 +124,16 @@ class Search:
         return islice((at for at in reversed(range(len(commits))) if self._suspects.has_commit(commits[at])), limit)
 
     def _sample(self) -> list[int]:
+        """The positions to test first, the latest first."""
         end = self.timeline.end
         if self._positions:
             return list(self._positions)
         if end <= ALL_STATES:
             return list(reversed(range(end)))
-        doubling = (end - (1 << power) for power in range(end.bit_length()))
-        even = (end * step // EVEN_STEPS for step in range(EVEN_STEPS))
-        return sorted({*doubling, *even, *self._suspect_positions(MAX_SUSPECTS)}, reverse=True)
+        at_doubling_distances = [end - 2**power for power in range(end.bit_length())]
+        at_equal_distances = [end * step // EVEN_STEPS for step in range(EVEN_STEPS)]
+        suspects = self._suspect_positions(MAX_SUSPECTS)
+        return sorted({*at_doubling_distances, *at_equal_distances, *suspects}, reverse=True)
 
     def _passes_at(self, position: int) -> bool:
         if position not in self.outcomes:
@@ -138,51 +145,61 @@ class Search:
 
     def _passes_before_any(self, causes: list[Cause]) -> bool:
         """Whether the traffic passed just before one of these commits, in a period that the sample has missed."""
-        commits = [cause.commit for cause in causes]
-        return any(
-            self._passes_at(at)
-            for at, commit in enumerate(self.timeline.commits)
-            if any(commit is each for each in commits)
-        )
+        for position, commit in enumerate(self.timeline.commits):
+            is_cause = any(cause.commit is commit for cause in causes)
+            if is_cause and self._passes_at(position):
+                return True
+        return False
 
     def _in_log(self) -> Finding:
+        """The finding, once a state of the log is known to pass."""
         timeline = self.timeline
         while True:
             good = self._bisect()
+            assert good is not None
             # An undo has to restore all that worked then.
             self.wanted = self.outcomes[good].grade
             first = Cause(timeline.commits[good], self._difference(timeline.rows(good), timeline.rows(good + 1)))
-            older, _, edits, _ = first.difference
-            if good + 1 == timeline.end or self._passes(
-                reverted(timeline.present, aligned(older, timeline.present), edits)
-            ):
+            if good + 1 == timeline.end or self._passes_without(first.difference):
                 return Finding(good, self.outcomes[good], [first])
             lasting = self._attributed(self._difference(timeline.rows(good), timeline.present), good)
             later = [cause for cause in lasting if cause.commit is not first.commit]
-            if not self._passes_before_any(later):
-                return Finding(
-                    good, self.outcomes[good], [first._replace(is_repaired=len(later) == len(lasting)), *later]
-                )
+            if self._passes_before_any(later):
+                # That state is a later one that passes, so begin again from there.
+                continue
+            first = first._replace(is_repaired=len(later) == len(lasting))
+            return Finding(good, self.outcomes[good], [first, *later])
 
-    def _bisect(self) -> int:
+    def _passes_without(self, difference: Difference) -> bool:
+        """Whether the traffic passes if these edits are taken back from the present state."""
+        present = self.timeline.present
+        return self._passes(reverted(present, aligned(difference.older, present), difference.edits))
+
+    def _bisect(self) -> int | None:
         """Find the latest state that passes, and the transactions after it that change the answer.
 
-        Returns its position, or -1.
+        Returns its position, if there is one.
         """
-        outcomes = self.outcomes
         while True:
-            good = max((at for at, outcome in outcomes.items() if outcome.grade >= self.wanted), default=-1)
-            gaps = [(at, later) for at, later in pairwise(sorted(outcomes)) if good <= at < later - 1]
-            gaps = [
-                (at, later)
-                for at, later in gaps
-                if at == good or (self._spare_tests and outcomes[at].differs(outcomes[later]))
-            ]
-            if not gaps:
+            passing = [position for position, outcome in self.outcomes.items() if outcome.grade >= self.wanted]
+            good = max(passing, default=None)
+            gap = self._latest_gap(good)
+            if gap is None:
                 return good
-            at, later = gaps[-1]
-            self._spare_tests -= at != good
-            self._passes_at((at + later) // 2)
+            earlier, later = gap
+            if earlier != good:
+                self._spare_tests -= 1
+            self._passes_at((earlier + later) // 2)
+
+    def _latest_gap(self, good: int | None) -> tuple[int, int] | None:
+        """Two tested positions, from `good` on, between which an untested state may pass."""
+        tested = sorted(position for position in self.outcomes if good is None or position >= good)
+        for earlier, later in reversed(list(pairwise(tested))):
+            if later == earlier + 1:
+                continue
+            if earlier == good or (self._spare_tests and self.outcomes[earlier].differs(self.outcomes[later])):
+                return earlier, later
+        return None
 
     def _difference(self, older: Rows, newer: Rows) -> Difference:
         """The fewest edits that must be taken back to restore the traffic, and the fewest others that they need to
@@ -194,9 +211,13 @@ class Search:
         rest = _without(edits, harmful)
 
         def breaks(some: list[Edit]) -> bool:
-            return Grade.INVALID < self.test(reverted(newer, older, _without(rest, some))).grade < self.wanted
+            """Whether the harmful edits and these make a valid state in which the traffic fails."""
+            state = reverted(newer, older, _without(rest, some))
+            return Grade.INVALID < self.test(state).grade < self.wanted
 
-        needed, are_fewest = smallest(rest, breaks) if rest and not breaks([]) else ([], True)
+        if not rest or breaks([]):
+            return Difference(older, newer, harmful, is_smallest)
+        needed, are_fewest = smallest(rest, breaks)
         return Difference(older, newer, [*harmful, *needed], is_smallest and are_fewest)
 
     def _attributed(self, difference: Difference, start: int) -> list[Cause]:
@@ -209,11 +230,14 @@ class Search:
                     made_at.update(dict.fromkeys(edits_of(change), position))
         groups: dict[int, list[Edit]] = {}
         for edit in difference.edits:
-            groups.setdefault(made_at.get(edit, made_at.get(edit._replace(member=None), -1)), []).append(edit)
-        return [
-            Cause(self.timeline.commits[at] if at >= 0 else None, difference._replace(edits=groups[at]))
-            for at in sorted(groups)
-        ]
+            of_whole_column = edit._replace(member=None)
+            position = made_at.get(edit, made_at.get(of_whole_column, BEFORE_LOG))
+            groups.setdefault(position, []).append(edit)
+        causes = []
+        for position in sorted(groups):
+            commit = None if position == BEFORE_LOG else self.timeline.commits[position]
+            causes.append(Cause(commit, difference._replace(edits=groups[position])))
+        return causes
 
 
 def _without(edits: list[Edit], some: list[Edit]) -> list[Edit]:
@@ -225,15 +249,20 @@ def smallest(edits: list[Edit], suffice: Callable[[list[Edit]], bool]) -> tuple[
     """Reduce edits that suffice together, while none do not. Returns those that are needed, and whether the reduction
     has finished.
 
-    Each round finds the shortest beginning of the list that suffices, whose last edit is therefore needed.
+    Each round finds the shortest beginning of the list that suffices, whose last edit is therefore needed. If b and d
+    of a, b, c, d, e are needed, the first round finds a, b, c, d and keeps d. The second finds a, b and keeps b.
     """
     needed: list[Edit] = []
     while edits and len(needed) < MAX_EDITS:
         too_few = 0
         enough = len(edits)
         while enough - too_few > 1:
+            # The suspects come first, so try 1, 3, 7, … edits before bisecting.
             count = min(2 * too_few + 1, (too_few + enough) // 2)
-            too_few, enough = (too_few, count) if suffice([*needed, *edits[:count]]) else (count, enough)
+            if suffice([*needed, *edits[:count]]):
+                enough = count
+            else:
+                too_few = count
         needed = [*needed, edits[enough - 1]]
         edits = edits[: enough - 1]
         if edits and suffice(needed):

@@ -46,9 +46,10 @@ class Selection:
             return True
         protocol = ICMP if packet.protocol == ICMPV6 else packet.protocol
         port = packet.dst_port if packet.protocol in NAMES else 0
-        return packet.eth_type in (ETH_IPV4, ETH_IPV6) and any(
-            box[PROTOCOL] >> protocol & box[PORT] >> port & 1 for box in self._traffic
-        )
+        if packet.eth_type not in (ETH_IPV4, ETH_IPV6):
+            return False
+        # A box has its protocols and ports as sets of bits.
+        return any(box[PROTOCOL] & (1 << protocol) and box[PORT] & (1 << port) for box in self._traffic)
 
 
 def _is_among(end: End, words: Sequence[str]) -> bool:
@@ -56,14 +57,20 @@ def _is_among(end: End, words: Sequence[str]) -> bool:
 
     The last matching selector decides, and a leading `-` excludes.
     """
-    return next((not word.startswith("-") for word in reversed(words) if _means(word.removeprefix("-"), end)), False)
+    for word in reversed(words):
+        if _means(word.removeprefix("-"), end):
+            return not word.startswith("-")
+    return False
 
 
 def _means(word: str, end: End) -> bool:
-    if word in (ANY, INTERNET):
-        return word == ANY or (not end.port and _network(end.address) is not None and as_address(end.address).is_global)
+    if word == ANY:
+        return True
+    has_ip_address = _network(end.address) is not None
+    if word == INTERNET:
+        return not end.port and has_ip_address and as_address(end.address).is_global
     if (network := _network(word)) is not None:
-        return _network(end.address) is not None and as_address(end.address) in network
+        return has_ip_address and as_address(end.address) in network
     is_switch = word.removeprefix("switch:") in (end.switch, *end.switch_names)
     return bool(end.port) and (word in (end.port, *end.names) or is_switch or word.removeprefix("@") in end.groups)
 

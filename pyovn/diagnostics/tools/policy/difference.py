@@ -1,10 +1,18 @@
-"""Compares the logical flows and the reachability before and after a change."""
+"""Compares the logical flows and the reachability before and after a change.
+
+For example, a new ACL drops `tcp.dst == 5432` on the switch of db1. `flow_difference` finds a gained flow on that
+switch. `Comparison` then sends the packets that can match it through both networks, and `differences` has one change:
+*lost*, from web1 to db1, tcp 5432.
+
+A large network has too many pairs of endpoints to compare at once. So they are compared in batches, the nearest to the
+change first, until a budget of steps is used up.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from enum import StrEnum
-from typing import NamedTuple, TypeAlias
+from typing import Generic, NamedTuple, TypeAlias, TypeVar
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.engine.explain.listing import TrafficLine, lines
@@ -45,13 +53,35 @@ from pyovn.schemas.sb_settings import FlowIds
 
 AT_ONCE = 10
 """The number of target switches or addresses that are analyzed together in one batch."""
-BEYOND = frozenset([INTERNET, NEIGHBOR])
 
-Task: TypeAlias = tuple[list[EndSet], list[EndSet]]
-"""One batch of the comparison: the senders on one logical switch, and some targets. Each is a list of two sets, for
-before and after the change.
-"""
-Pair: TypeAlias = tuple[Reachability, Reachability]
+
+T = TypeVar("T")
+
+
+class Sides(NamedTuple, Generic[T]):
+    """Something that exists once before the change and once after it."""
+
+    before: T
+    after: T
+
+    def having(self, *, is_loss: bool) -> T:
+        """The side on which lost or gained traffic passes."""
+        return self.before if is_loss else self.after
+
+
+class Batch(NamedTuple):
+    """The endpoints that are compared together: the senders on one logical switch, and some targets."""
+
+    senders: Sides[EndSet]
+    targets: Sides[EndSet]
+
+    def pair_count(self) -> int:
+        """The number of pairs of different endpoints, on the side that has more."""
+        sides = zip(self.senders, self.targets)
+        return max(len(senders) * len(targets) - len(senders & targets) for senders, targets in sides)
+
+
+BoxesByPart: TypeAlias = dict[Reachability, list[Box]]
 
 
 class FlowText(NamedTuple):
@@ -190,102 +220,126 @@ class Comparison:
         flows: list[dict[FlowText, set[str]]],
         servers: tuple[str, ...] = (),
     ) -> None:
-        self._networks = networks
+        """`changes` are those of the southbound database, and `flows` is the result of `flow_difference`."""
+        self._networks = Sides(*networks)
+        self._flows = flows
         self._servers = {End(each, each, None, (each,)) for each in servers}
         """External addresses that are compared as targets, besides those that stand for the internet."""
-        self._touched = {datapath for side in flows for datapaths in side.values() for datapath in datapaths}
-        addresses = {each for side in flows for flow in side for each in match_uses(flow.match).addresses}
-        self._named = {format_number(each.value, each.format) for each in addresses}
-        """The addresses that appear in changed flows and address sets."""
-        self._is_anywhere = False
-        self._with_other_rows: set[str] = set()
+        self._touched = set[str]()
+        """The datapaths of which anything has changed."""
+        self._with_other_rows = set[str]()
         """The datapaths of which something else than flows has changed."""
+        self._named = set[str]()
+        """The addresses that appear in changed flows and address sets."""
+        self._affects_all_datapaths = False
+        for datapaths_by_flow in flows:
+            for flow, datapaths in datapaths_by_flow.items():
+                self._touched |= datapaths
+                self._named.update(format_number(each.value, each.format) for each in match_uses(flow.match).addresses)
         for change in changes:
             self._note(change)
         self._touched |= self._with_other_rows
-        self._flows = flows
-        self._parts: list[tuple[bool, Reachability, Reachability]] = []
-        self._arrivals: list[list[Arrival]] = [[], []]
+
+        self._parts: list[tuple[bool, Sides[Reachability]]] = []
+        """The result of each batch, after whether it is for IPv6."""
+        self._arrivals: Sides[list[Arrival]] = Sides([], [])
         self.left_out: list[str] = []
         """Descriptions of the traffic that the change may affect but that was not compared."""
 
     def _note(self, change: Change) -> None:
+        """Record which datapaths and addresses a changed row concerns."""
         for row in (change.old, change.new):
             if isinstance(row, sb.PortBinding | sb.MulticastGroup | sb.MACBinding | sb.StaticMACBinding):
-                (self._with_other_rows if _is_visible(change) else self._touched).add(row.datapath)
+                self._touched.add(row.datapath)
+                if _is_visible(change):
+                    self._with_other_rows.add(row.datapath)
             elif isinstance(row, sb.PortGroup):
-                self._with_other_rows |= {
-                    each.uuid for each in self._networks[1].switches() if row.name.startswith(f"{each.key}_")
-                }
+                switches = self._networks.after.switches()
+                self._with_other_rows.update(each.uuid for each in switches if row.name.startswith(f"{each.key}_"))
             elif isinstance(row, sb.LogicalFlow) and TRANSLATED in row.tags:
-                # Compare the whole network: this flow matches L4 ports from conntrack, so an unchanged match can select
-                # other packets after this change.
-                self._is_anywhere = True
-        self._is_anywhere |= change.table in (sb.AddressSet, sb.ChassisTemplateVar, sb.FDB)
-        old, new = (set(row.addresses if isinstance(row, sb.AddressSet) else ()) for row in (change.old, change.new))
-        self._named |= set(map(plain_address, old ^ new))
+                # This flow matches L4 ports from conntrack, so an unchanged match can select other packets afterwards.
+                self._affects_all_datapaths = True
+        if change.table in (sb.AddressSet, sb.ChassisTemplateVar, sb.FDB):
+            self._affects_all_datapaths = True
+        old = set(change.old.addresses if isinstance(change.old, sb.AddressSet) else ())
+        new = set(change.new.addresses if isinstance(change.new, sb.AddressSet) else ())
+        self._named.update(map(plain_address, old ^ new))
 
     def follow(self, max_steps: int | None, *, unusual: bool) -> None:
         """Compare the traffic between pairs of endpoints until `max_steps` is used up: first ordinary traffic, and
         then, with `unusual`, spoofed packets.
         """
-        if not self._touched and not self._is_anywhere:
+        if not self._touched and not self._affects_all_datapaths:
             return
         groups = self._groups()
         scope = self._scope(groups)
-        pairs = followed = 0
+        all_pairs = followed_pairs = 0
         # Without pings, each pair takes less than half the steps, so half of them cover as many pairs.
         reserve = max_steps // 2 if max_steps and not scope.traffic.is_all else 0
-        tasks = ((task, traffic) for some, traffic in scope.ordinary() for task in self._tasks(groups, scope, some))
-        for (senders, targets), traffic in tasks:
-            count = max(len(some) * len(others) - len(some & others) for some, others in zip(senders, targets))
-            pairs += count
-            if count and self._steps_left(max_steps) > reserve:
-                followed += count
-                for ipv6 in filter(scope.sources.get, (False, True)):
-                    terms = SurveyTerms(
-                        traffic, on_hosts=False, families=(ipv6,), varies_ports=scope.traffic.limits_ports
-                    )
-                    before, after = (Reachability(*side, terms) for side in zip(self._networks, senders, targets))
-                    self._parts.append((ipv6, before, after))
+        for pairs, traffic in scope.ordinary():
+            for batch in self._batches(groups, scope, pairs):
+                count = batch.pair_count()
+                all_pairs += count
+                if count and self._steps_left(max_steps) > reserve:
+                    followed_pairs += count
+                    terms = SurveyTerms(traffic, on_hosts=False, varies_ports=scope.traffic.limits_ports)
+                    self._follow_batch(batch, scope, terms)
         self.left_out += self._not_understood()
-        if followed != pairs:
+        if followed_pairs != all_pairs:
             self.left_out.append(
-                f"of {pairs:,} pairs, only the {followed:,} nearest to the change were checked, with ordinary packets"
+                f"of {all_pairs:,} pairs, only the {followed_pairs:,} nearest to the change were checked, "
+                "with ordinary packets"
             )
-        if followed != pairs or not unusual:
-            return
+        elif unusual:
+            self._follow_unusual(groups, scope, max_steps)
+
+    def _follow_batch(self, batch: Batch, scope: Scope, terms: SurveyTerms) -> None:
+        for ipv6 in (False, True):
+            if scope.sources.get(ipv6):
+                of_family = terms._replace(families=(ipv6,))
+                before = Reachability(self._networks.before, batch.senders.before, batch.targets.before, of_family)
+                after = Reachability(self._networks.after, batch.senders.after, batch.targets.after, of_family)
+                self._parts.append((ipv6, Sides(before, after)))
+
+    def _follow_unusual(self, groups: Sides[EndGroup], scope: Scope, max_steps: int | None) -> None:
         try:
-            self._arrivals = [self._arriving(at, groups[at], scope, self._steps_left(max_steps)) for at in range(2)]
+            before = self._arriving(self._networks.before, groups.before, scope, self._steps_left(max_steps))
+            after = self._arriving(self._networks.after, groups.after, scope, self._steps_left(max_steps))
         except Undecidable as error:
             reason = str(error) if self._steps_left(max_steps) > 0 else "there are too many"
             self.left_out.append(f"unusual packets were not checked: {reason}")
+        else:
+            self._arrivals = Sides(before, after)
 
     def _not_understood(self) -> list[str]:
         """The reasons why the fate of some compared packets is not known on either side of the change."""
-        passages = (passage for _, *sides in self._parts for side in sides for passage in side.passages)
-        return list(dict.fromkeys(each.sentence for passage in passages for each in not_understood(passage.context)))
+        sentences = list[str]()
+        for _, part in self._parts:
+            for passage in (*part.before.passages, *part.after.passages):
+                sentences += (reason.sentence for reason in not_understood(passage.context))
+        return list(dict.fromkeys(sentences))
 
     def _steps_left(self, max_steps: int | None) -> int:
         return forging.MAX_STEPS if max_steps is None else max_steps - sum(network.steps for network in self._networks)
 
-    def _groups(self) -> list[EndGroup]:
-        """The VMs from which packets can reach a changed datapath, and the internet, before and after the change."""
+    def _groups(self) -> Sides[EndGroup]:
+        """The VMs from which packets can reach a changed datapath, and the internet, by their switches."""
         linked = self._linked()
-        return [
-            {switch: ends for switch, ends in everybody(each).items() if self._is_anywhere or switch in linked}
-            for each in self._networks
-        ]
 
-    def _scope(self, groups: list[EndGroup]) -> Scope:
+        def group_in(network: ReadNetwork) -> EndGroup:
+            by_switch = everybody(network).items()
+            return {switch: ends for switch, ends in by_switch if self._affects_all_datapaths or switch in linked}
+
+        return Sides(*map(group_in, self._networks))
+
+    def _scope(self, groups: Sides[EndGroup]) -> Scope:
         """The pairs whose packets can match a changed row."""
-        ends = [
-            (*_virtual_ends(network), *self._servers, *ends_in(group)) for network, group in zip(self._networks, groups)
-        ]
-        scope = Scope(
-            self._networks, [{end.key: end for end in sorted(some, key=lambda end: end.key)} for some in ends]
-        )
-        if self._is_anywhere:
+        ends_by_key = []
+        for network, group in zip(self._networks, groups):
+            ends = (*_virtual_ends(network), *self._servers, *ends_in(group))
+            ends_by_key.append({end.key: end for end in sorted(ends, key=lambda end: end.key)})
+        scope = Scope(self._networks, ends_by_key)
+        if self._affects_all_datapaths:
             scope.add(ALL_PAIRS)
             return scope
         for datapath in self._with_other_rows:
@@ -303,74 +357,82 @@ class Comparison:
                 scope.add_outside(datapath)
         return scope
 
-    def _arriving(self, side: int, group: EndGroup, scope: Scope, max_steps: int) -> list[Arrival]:
-        """All packets, including spoofed ones, that the senders in the scope can deliver to its targets.
-
-        `side` is 0 for before the change and 1 for after.
-        """
+    def _arriving(self, network: ReadNetwork, group: EndGroup, scope: Scope, max_steps: int) -> list[Arrival]:
+        """All packets, including spoofed ones, that the senders in the scope can deliver to its targets."""
         # A path through an external router consists of a path to the outside and one from there. Both are compared, so
         # skip the whole.
-        terms = ExposureTerms(
-            scope.traffic.protocols(), through_external_routers=False, ports=scope.traffic.forged_ports()
+        inward_terms = ExposureTerms(
+            scope.traffic.protocols(),
+            through_external_routers=False,
+            ports=scope.traffic.forged_ports(),
+            sources=(scope.sources[False], scope.sources[True]),
         )
-        terms = terms._replace(sources=(scope.sources[False], scope.sources[True]))
-        network = self._networks[side]
-        found = list[Arrival]()
+        outward_terms = inward_terms._replace(destinations=(scope.outward[False], scope.outward[True]))
+        inward, outward = divide(scope.forged, TARGET, ~scope.internet)
+        # No packet counts that goes from the outside to the outside.
+        outward, _ = divide(_with_each_target_once(outward), SENDER, ~scope.internet)
+        searches = [(box, inward_terms) for box in _with_each_target_once(inward)]
+        searches += [(box, outward_terms) for box in outward]
+
         limit = network.steps + max_steps
         ends = ends_in(group)
-        inward, outward = (_batches(some) for some in divide(scope.forged, TARGET, ~scope.internet))
-        to_outside = terms._replace(destinations=(scope.outward[False], scope.outward[True]))
-        # No packet counts that goes from the outside to the outside.
-        batches = [(box, terms) for box in inward] + [
-            (box, to_outside) for box in divide(outward, SENDER, ~scope.internet)[0]
-        ]
-        for box, own in batches:
-            senders, targets = (
-                some | BEYOND if INTERNET in some else some for some in (scope.among(ends, each) for each in box)
-            )
+        found = list[Arrival]()
+        for box, terms in searches:
+            senders = _with_neighbor(scope.among(ends, box[SENDER]))
+            targets = _with_neighbor(scope.among(ends, box[TARGET]))
             # A localport belongs to a service of the hosts, which could send anything anywhere.
             senders = frozenset(end for end in senders if end.port is None or end.port.kind != "localport")
             if senders and targets:
+                # A negative set of bits is "all but some", and leaves no bystanders.
                 bystanders = scope.bystanders(senders | targets) if box[SENDER] > 0 else frozenset[str]()
-                found += arrivals(
-                    network, senders, targets, own._replace(max_steps=limit - network.steps, bystanders=bystanders)
-                )
+                limited = terms._replace(max_steps=limit - network.steps, bystanders=bystanders)
+                found += arrivals(network, senders, targets, limited)
         return found
 
-    def _tasks(self, groups: list[EndGroup], scope: Scope, pairs: Pairs) -> Iterator[Task]:
+    def _batches(self, groups: Sides[EndGroup], scope: Scope, pairs: Pairs) -> Iterator[Batch]:
         """These pairs of endpoints, in batches, in the order of their likely importance.
 
-        A switch is *near* if its flows have changed, or if a changed flow or address set names one of its addresses.
-        The order is: near to near, far to near, near to far, then all to VIPs and NAT addresses. Far to far comes last,
-        and is skipped if the change is confined to switches that carry no transit traffic. A caller that runs out of
-        steps thus misses the least likely pairs.
+        A switch is *near* if its flows have changed, or if a changed flow or address set names one of its addresses. A
+        caller that runs out of steps misses the least likely pairs.
         """
-        named = {
-            switch
-            for group in groups
-            for switch, ends in group.items()
-            if any(self._named.intersection(end.addresses) for end in ends)
-        }
+        named = set[str]()
+        for group in groups:
+            for switch, ends in group.items():
+                if any(self._named.intersection(end.addresses) for end in ends):
+                    named.add(switch)
+        switches = sorted(groups.before | groups.after, key=lambda switch: (switch != OUTSIDE, switch not in named))
         near = named | self._touched
-        ordered = sorted(groups[0] | groups[1], key=lambda switch: (switch != OUTSIDE, switch not in named))
-        virtual = list(map(_virtual_ends, self._networks))
-        first = [{end for end in some if end.key in self._named} for some in virtual]
-        switches = [switch for switch in ordered if switch != OUTSIDE]
-        close, far = (
-            _portions(groups, [switch for switch in switches if (switch in near) == is_near])
-            for is_near in (True, False)
-        )
-        close.append([group[OUTSIDE] | some | self._servers for group, some in zip(groups, first)])
-        others = [{end.key: frozenset([end]) for end in ends - some} for ends, some in zip(virtual, first)]
-        addresses = _portions(others, sorted(others[0] | others[1]))
-        order = [(True, close), (False, close), (True, far), (True, addresses), (False, addresses)]
-        for is_near, portions in order if self._is_confined() else (*order, (False, far)):
-            elements = [scope.elements(before | after) for before, after in portions]
-            for switch in ordered:
-                if (switch in near) == is_near:
-                    yield from _within(
-                        scope, pairs, [group.get(switch, frozenset()) for group in groups], zip(portions, elements)
-                    )
+        near_switches = [switch for switch in switches if switch in near]
+        far_switches = [switch for switch in switches if switch not in near]
+
+        # The outside is near, and so are the VIPs and NAT addresses that the change names.
+        outside = list[EndSet]()
+        other_addresses = list[EndGroup]()
+        for network, group in zip(self._networks, groups):
+            virtual = _virtual_ends(network)
+            named_virtual = {end for end in virtual if end.key in self._named}
+            outside.append(group[OUTSIDE] | named_virtual | self._servers)
+            other_addresses.append({end.key: frozenset([end]) for end in virtual - named_virtual})
+        near_targets = _portions(groups, [switch for switch in near_switches if switch != OUTSIDE])
+        near_targets.append(Sides(*outside))
+        far_targets = _portions(groups, [switch for switch in far_switches if switch != OUTSIDE])
+        addresses = Sides(*other_addresses)
+        address_targets = _portions(addresses, sorted(addresses.before | addresses.after))
+
+        order = [
+            (near_switches, near_targets),
+            (far_switches, near_targets),
+            (near_switches, far_targets),
+            (near_switches, address_targets),
+            (far_switches, address_targets),
+        ]
+        if not self._is_confined():
+            order.append((far_switches, far_targets))
+        for sending_switches, portions in order:
+            elements = [scope.elements(targets.before | targets.after) for targets in portions]
+            for switch in sending_switches:
+                senders = Sides(groups.before.get(switch, frozenset()), groups.after.get(switch, frozenset()))
+                yield from _batches_of_switch(scope, pairs, senders, zip(portions, elements))
 
     def _linked(self) -> set[str]:
         """The datapaths from which packets can reach the changed ones."""
@@ -379,12 +441,14 @@ class Comparison:
         physical = {each for network in self._networks for each in physical_ports(network)}
         while frontier:
             reached |= frontier
-            frontier = {
-                other for network in self._networks for each in frontier for other in links(network).get(each, ())
-            } - reached
-            # Add all switches with a physical network once one of them is reached, because they can reach each other
-            # without a logical link.
-            frontier |= (physical if physical & reached else set()) - reached
+            neighbors = set[str]()
+            for network in self._networks:
+                for datapath in frontier:
+                    neighbors.update(links(network).get(datapath, ()))
+            # The switches with a physical network can reach each other without a logical link.
+            if physical & reached:
+                neighbors |= physical
+            frontier = neighbors - reached
         return reached
 
     def _is_confined(self) -> bool:
@@ -392,7 +456,7 @@ class Comparison:
         with several links or a physical network.
         """
         changed = [(network, datapath) for network in self._networks for datapath in self._touched]
-        return not self._is_anywhere and not any(
+        return not self._affects_all_datapaths and not any(
             network.datapath(datapath).is_router
             or len(network.peers(datapath)) > 1
             or any(port.kind in PHYSICAL for port in network.ports(datapath))
@@ -403,41 +467,46 @@ class Comparison:
         """The changed traffic, and the changes in which VMs receive the traffic for VIPs and NAT addresses."""
         traffic: list[TrafficChange] = []
         behind: list[TrafficChange] = []
+        # The packets that have a line already, by whether they are lost.
         reported: dict[bool, list[Box]] = {False: [], True: []}
         for ipv6 in (False, True):
-            parts = [(before, after) for family, before, after in self._parts if family == ipv6]
+            parts = [part for family, part in self._parts if family == ipv6]
             for kind, by_part in _ordinary(parts).items():
-                is_loss = kind.is_loss
-                traffic += (
-                    TrafficChange(kind, ipv6, line)
-                    for line in lines(self._networks[not is_loss], list(by_part), by_part.__getitem__)
-                )
-                reported[is_loss] += [box for boxes in by_part.values() for box in boxes]
-            for (is_loss, landing), by_part in sorted(
-                _moved(parts).items(), key=lambda each: (not each[0][0], each[0][1])
-            ):
-                network = self._networks[not is_loss]
-                kind = ChangeKind.LOST if is_loss else ChangeKind.GAINED
-                listed = lines(network, list(by_part), by_part.__getitem__)
-                behind += (TrafficChange(kind, ipv6, line, _receiver(network, landing)) for line in listed)
+                network = self._networks.having(is_loss=kind.is_loss)
+                traffic += (TrafficChange(kind, ipv6, line) for line in _lines_of(network, by_part))
+                reported[kind.is_loss] += _all_boxes(by_part)
+            for kind, landing, by_part in _moved(parts):
+                network = self._networks.having(is_loss=kind.is_loss)
+                for line in _lines_of(network, by_part):
+                    behind.append(TrafficChange(kind, ipv6, line, _receiver(network, landing)))
                 receiver = 1 << network.end_number(landing.name)
-                reported[is_loss] += (
-                    (box[SENDER], receiver, *box[PROTOCOL:]) for boxes in by_part.values() for box in boxes
-                )
+                reported[kind.is_loss] += ((box[SENDER], receiver, *box[PROTOCOL:]) for box in _all_boxes(by_part))
         return (*traffic, *self._unusual(reported)), tuple(behind)
 
     def _unusual(self, reported: dict[bool, list[Box]]) -> Iterator[TrafficChange]:
         for kind in (ChangeKind.LOST_UNUSUAL, ChangeKind.GAINED_UNUSUAL):
             is_loss = kind.is_loss
-            network = self._networks[not is_loss]
-            found = list(
-                only_in(self._arrivals[not is_loss], self._arrivals[is_loss], reported[is_loss], is_loss=is_loss)
-            )
+            network = self._networks.having(is_loss=is_loss)
+            own = self._arrivals.having(is_loss=is_loss)
+            others = self._arrivals.having(is_loss=not is_loss)
+            found = list(only_in(own, others, reported[is_loss], is_loss=is_loss))
             for ipv6 in (False, True):
                 exposed = Exposed(network, [each for each in found if each.packets.ipv6 == ipv6])
-                yield from (
-                    TrafficChange(kind, ipv6, line) for line in lines(network, [exposed], lambda part: part.boxes)
-                )
+                for line in lines(network, [exposed], lambda part: part.boxes):
+                    yield TrafficChange(kind, ipv6, line)
+
+
+def _lines_of(network: ReadNetwork, by_part: BoxesByPart) -> Iterable[TrafficLine]:
+    return lines(network, list(by_part), lambda part: by_part[part])
+
+
+def _all_boxes(by_part: BoxesByPart) -> list[Box]:
+    return [box for boxes in by_part.values() for box in boxes]
+
+
+def _with_neighbor(ends: EndSet) -> EndSet:
+    """Where the internet takes part, a machine on the physical network does too."""
+    return ends | {NEIGHBOR} if INTERNET in ends else ends
 
 
 def _is_visible(change: Change) -> bool:
@@ -450,29 +519,42 @@ def _is_visible(change: Change) -> bool:
     )
 
 
-def _within(
-    scope: Scope, pairs: Pairs, senders: list[EndSet], portions: Iterable[tuple[list[EndSet], int]]
-) -> Iterator[Task]:
-    """The batches for the senders of one switch, without the endpoints that are in none of the pairs."""
-    own = scope.elements(senders[0] | senders[1])
-    boxes = [box for box in pairs if box[SENDER] & own]
-    for targets, elements in portions:
-        if near := [box for box in boxes if box[TARGET] & elements]:
-            some = spread(near, SENDER)
-            others = spread(near, TARGET)
-            # Leave out the only sender as its own target. The internet would try every router to reach itself.
-            others &= ~own if own.bit_count() == 1 else -1
-            yield [scope.among(each, some) for each in senders], [scope.among(each, others) for each in targets]
+def _batches_of_switch(
+    scope: Scope, pairs: Pairs, senders: Sides[EndSet], portions: Iterable[tuple[Sides[EndSet], int]]
+) -> Iterator[Batch]:
+    """The batches for the senders of one switch, without the endpoints that are in none of the pairs.
+
+    Each portion of targets comes with its set of elements.
+    """
+    all_senders = scope.elements(senders.before | senders.after)
+    own_pairs = [box for box in pairs if box[SENDER] & all_senders]
+    for targets, all_targets in portions:
+        wanted = [box for box in own_pairs if box[TARGET] & all_targets]
+        if not wanted:
+            continue
+        wanted_senders = spread(wanted, SENDER)
+        wanted_targets = spread(wanted, TARGET)
+        # Leave out the only sender as its own target. The internet would try every router to reach itself.
+        if all_senders.bit_count() == 1:
+            wanted_targets &= ~all_senders
+        yield Batch(
+            Sides(scope.among(senders.before, wanted_senders), scope.among(senders.after, wanted_senders)),
+            Sides(scope.among(targets.before, wanted_targets), scope.among(targets.after, wanted_targets)),
+        )
 
 
-def _batches(pairs: list[Box]) -> list[Box]:
-    """Boxes that cover the pairs, and of which no two have the same target."""
-    batches: list[Box] = []
+def _with_each_target_once(pairs: list[Box]) -> list[Box]:
+    """Boxes that cover the pairs, and of which no two have the same target.
+
+    For example, a → {x, y} and b → {y, z} become {a, b} → y, a → x and b → z.
+    """
+    result: list[Box] = []
     for senders, targets in pairs:
-        shared = [(some | senders, others & targets) for some, others in batches]
-        rest = [(some, others & ~targets) for some, others in batches]
-        batches = tidy([box for box in (*shared, *rest, (senders, targets & ~spread(batches, TARGET))) if box[TARGET]])
-    return batches
+        shared = [(old_senders | senders, old_targets & targets) for old_senders, old_targets in result]
+        only_old = [(old_senders, old_targets & ~targets) for old_senders, old_targets in result]
+        only_new = (senders, targets & ~spread(result, TARGET))
+        result = tidy([box for box in (*shared, *only_old, only_new) if box[TARGET]])
+    return result
 
 
 @remembered
@@ -481,12 +563,14 @@ def _virtual_ends(network: ReadNetwork) -> EndSet:
     return frozenset(End(each, each, None, (each,)) for each in (*balanced(network), *external_addresses(network)))
 
 
-def _ordinary(parts: list[Pair]) -> dict[ChangeKind, dict[Reachability, list[Box]]]:
+def _ordinary(parts: list[Sides[Reachability]]) -> dict[ChangeKind, BoxesByPart]:
+    """The ordinary packets with each kind of change."""
     lost = {before: subtract_similar(before.answered, after.answered) for before, after in parts}
     gained = {after: subtract_similar(after.answered, before.answered) for before, after in parts}
     # A VM that moves to another logical switch is analyzed in two batches, so cancel losses against the gains of all
     # batches.
-    all_lost, all_gained = ([box for boxes in side.values() for box in boxes] for side in (lost, gained))
+    all_lost = _all_boxes(lost)
+    all_gained = _all_boxes(gained)
     unreliable = {
         after: subtract_similar(subtract_similar(after.answered, after.reliable), before.at_risk)
         for before, after in parts
@@ -507,36 +591,49 @@ def _ordinary(parts: list[Pair]) -> dict[ChangeKind, dict[Reachability, list[Box
     }
 
 
-def _moved(parts: list[Pair]) -> dict[tuple[bool, Landing], dict[Reachability, list[Box]]]:
-    """The traffic to VIPs and NAT addresses that a receiver gets only before the change, or only after it.
+class _Move(NamedTuple):
+    """Traffic to VIPs and NAT addresses that one receiver loses or gains."""
 
-    The key is (whether it is a loss, receiver).
-    """
-    sides: list[dict[Landing, dict[Reachability, list[Box]]]] = [{}, {}]
-    for side, part in (each for pair in parts for each in zip(sides, pair)):
-        for landing, boxes in part.landings():
-            side.setdefault(landing, {}).setdefault(part, []).extend(boxes)
-    moved = {}
-    for is_loss, (own, other) in ((True, sides), (False, sides[::-1])):
-        for landing, by_part in own.items():
-            known = [box for boxes in other.get(landing, {}).values() for box in boxes]
-            moved[is_loss, landing] = {
-                part: rest for part, boxes in by_part.items() if (rest := tidy(subtract_similar(boxes, known)))
-            }
-    return moved
+    kind: ChangeKind
+    landing: Landing
+    by_part: BoxesByPart
+
+
+def _moved(parts: list[Sides[Reachability]]) -> list[_Move]:
+    """The traffic that each receiver gets only before the change, and then that which it gets only after it."""
+    before: dict[Landing, BoxesByPart] = {}
+    after: dict[Landing, BoxesByPart] = {}
+    for sides in parts:
+        for by_landing, part in ((before, sides.before), (after, sides.after)):
+            for landing, boxes in part.landings():
+                by_landing.setdefault(landing, {}).setdefault(part, []).extend(boxes)
+    moves = []
+    for kind, own, other in ((ChangeKind.LOST, before, after), (ChangeKind.GAINED, after, before)):
+        for landing in sorted(own):
+            unchanged = _all_boxes(other.get(landing, {}))
+            changed = {part: tidy(subtract_similar(boxes, unchanged)) for part, boxes in own[landing].items()}
+            moves.append(_Move(kind, landing, {part: boxes for part, boxes in changed.items() if boxes}))
+    return moves
 
 
 def _receiver(network: ReadNetwork, landing: Landing) -> str:
     """Format a receiver, such as `db1 at 10.0.2.2:5432`."""
     port = network.port(landing.name)
-    address = f"[{landing.address}]" if ":" in landing.address and landing.port else landing.address
-    return (
-        f"{(port and port.friendly) or landing.name}{f' at {address}' if address else ''}"
-        f"{f':{landing.port}' if landing.port else ''}"
-    )
+    text = port.friendly if port and port.friendly else landing.name
+    if landing.address:
+        needs_brackets = ":" in landing.address and landing.port
+        text += f" at [{landing.address}]" if needs_brackets else f" at {landing.address}"
+    if landing.port:
+        text += f":{landing.port}"
+    return text
 
 
-def _portions(groups: list[EndGroup], keys: list[str]) -> list[list[EndSet]]:
-    """Split the keys into batches. Each batch is a pair of endpoint sets, for before and after."""
-    some = (keys[at : at + AT_ONCE] for at in range(0, len(keys), AT_ONCE))
-    return [[ends_in({key: group[key] for key in few if key in group}) for group in groups] for few in some]
+def _portions(groups: Sides[EndGroup], keys: list[str]) -> list[Sides[EndSet]]:
+    """The endpoints of these switches or addresses, `AT_ONCE` of the keys at a time."""
+    portions = []
+    for start in range(0, len(keys), AT_ONCE):
+        few = keys[start : start + AT_ONCE]
+        before = ends_in({key: groups.before[key] for key in few if key in groups.before})
+        after = ends_in({key: groups.after[key] for key in few if key in groups.after})
+        portions.append(Sides(before, after))
+    return portions

@@ -1,8 +1,15 @@
-"""Finds all packets that senders can deliver to targets if they choose their headers freely."""
+"""Finds all packets that senders can deliver to targets if they choose their headers freely.
+
+For example, an ACL of db1 allows only `ip4.src == 10.0.1.2`, which is web1's address. If web2 has no port security,
+`arrivals` from web2 to db1 has the packets with that source. With `well_behaved`, it has none.
+
+`_plan` turns each sender into spoofers: a port, with the addresses that can be sent from it. `Attack` follows their
+packets through the logical flows, and `_at_targets` decides which target each delivered packet counts for.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import product
 from typing import NamedTuple
 
@@ -114,8 +121,9 @@ def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Expo
         unread = _not_understood(attack)
         for target, packets, doubt in _at_targets(attack, targets, terms):
             elements = members(spread(packets.boxes, SENDER))
-            own = sum(1 << element for element in elements if _is_same(ends[element], target, attack.watch, packets))
-            boxes = tidy(_asked(packets.copy(divide(packets.boxes, SENDER, own)[1]), terms.traffic))
+            itself = sum(1 << each for each in elements if _is_same(ends[each], target, attack.watch, packets))
+            _, from_others = divide(packets.boxes, SENDER, itself)
+            boxes = tidy(_belonging_to(packets.copy(from_others), terms.traffic))
             for reason in unread:
                 if doubted := intersect(boxes, reason.packets):
                     yield Arrival(attack, ends, target, packets.copy(doubted), reason.sentence)
@@ -152,11 +160,8 @@ def _is_same(sender: End, target: End, watch: Watch, packets: PacketSet) -> bool
 def _attack(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms, ipv6: bool) -> Attack | None:
     spoofers = _plan(network, senders, targets, terms, ipv6).spoofers
     # Send to all L4 ports, because a load balancer may translate another port to one that the expectation names.
-    packets = divide(
-        headers.all_packets(ipv6=ipv6),
-        PROTOCOL,
-        sum(protocols_of(box, ipv6=ipv6) for box in _by_protocol(terms.traffic)),
-    )[0]
+    protocols = sum(protocols_of(box, ipv6=ipv6) for box in _by_protocol(terms.traffic))
+    packets, _ = divide(headers.all_packets(ipv6=ipv6), PROTOCOL, protocols)
     packets = headers.restricted(
         packets, {IP_SRC: terms.sources[ipv6], IP_DST: terms.destinations[ipv6], PORT: terms.ports}
     )
@@ -172,31 +177,34 @@ def _by_protocol(traffic: tuple[Box, ...]) -> list[Box]:
 
 
 def protocols_of(traffic: Box, *, ipv6: bool) -> int:
-    """The protocol numbers of some traffic.
+    """The protocol numbers of some traffic, as a set of bits: bit 6 is TCP.
 
     `icmp` means the family's own ICMP, and `other` all protocols without a name.
     """
-    found = int(traffic[PROTOCOL])
-    icmp = 1 << headers.icmp_of(ipv6=ipv6)
-    named = icmp | sum(1 << number for number in PROTOCOLS.values())
-    return (
-        found & ~(1 << ICMP)
-        | (icmp if found >> ICMP & 1 else 0)
-        | (headers.BYTES & ~named if found & OTHERS == OTHERS else 0)
-    )
+    protocols = int(traffic[PROTOCOL])
+    has_icmp = protocols & (1 << ICMP)
+    has_others = protocols & OTHERS == OTHERS
+    own_icmp = 1 << headers.icmp_of(ipv6=ipv6)
+    if has_icmp:
+        protocols &= ~(1 << ICMP)
+        protocols |= own_icmp
+    if has_others:
+        named = own_icmp | sum(1 << number for number in PROTOCOLS.values())
+        protocols |= headers.BYTES & ~named
+    return protocols
 
 
-def _asked(packets: PacketSet, traffic: tuple[Box, ...]) -> list[Box]:
+def _belonging_to(packets: PacketSet, traffic: tuple[Box, ...]) -> list[Box]:
     """The packets that belong to `traffic`, judged by their L4 port either as sent or as delivered."""
     found = []
-    left = packets.boxes
-    port = packets.fields[slot.TP_DST]
+    delivered_port = packets.fields[slot.TP_DST]
     for kind in traffic:
-        has_ports = not is_ping(kind) and not kind[PROTOCOL] & OTHERS and kind[PORT] != ANY_PORT
-        is_any = not has_ports or (isinstance(port, int) and kind[PORT] >> port & 1)
-        found += headers.restricted(
-            left, {PROTOCOL: protocols_of(kind, ipv6=packets.ipv6), PORT: -1 if is_any else kind[PORT]}
-        )
+        names_ports = not is_ping(kind) and not kind[PROTOCOL] & OTHERS and kind[PORT] != ANY_PORT
+        # The field is a plain number only if a load balancer has set it.
+        is_translated_to_one = isinstance(delivered_port, int) and kind[PORT] >> delivered_port & 1
+        sent_ports = kind[PORT] if names_ports and not is_translated_to_one else -1
+        protocols = protocols_of(kind, ipv6=packets.ipv6)
+        found += headers.restricted(packets.boxes, {PROTOCOL: protocols, PORT: sent_ports})
     return found
 
 
@@ -205,7 +213,8 @@ def _plan(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Exposur
     planned = _Plan({}, {})
     watch = watch_of(network, targets, ipv6)
     for end in sorted(senders, key=lambda end: end.key):
-        for spoofer in _machine(network, end, watch, terms) if end.port else _outsider(network, end, watch, terms):
+        spoofers_of = _spoofers_of_vm if end.port else _spoofers_of_outsider
+        for spoofer in spoofers_of(network, end, watch, terms):
             assert spoofer.member.port is not None
             pinned = f"{spoofer.member.address} {spoofer.member.address.mac}" if spoofer.sources is None else ""
             element = network.spoofer_number(f"{end.key} {spoofer.member.port.name} {pinned}")
@@ -214,31 +223,39 @@ def _plan(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Exposur
     return planned
 
 
-def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:
-    """A `Spoofer` for each port by which an external sender's packets can enter.
-
-    A sender on the internet can use only destinations that external routers would send to that port.
-    """
+def _spoofers_of_outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:
+    """A `Spoofer` for each port by which an external sender's packets can enter."""
     ipv6 = watch.ipv6
-    span = span_of(end, ipv6=watch.ipv6)
-    own = next((each for each in map(parse_address, end.addresses) if each and each.ipv6 == ipv6), None)
-    if span and not (terms.well_behaved and end == NEIGHBOR):
-        for port in ports_of(network, end):
-            on_link = subnets((address for _, address in network.routers(port.datapath)), ipv6=ipv6)
-            is_far = end == INTERNET or not (span - PUBLIC[ipv6] or span & on_link)
-            destinations = routed_to(network, port.datapath, ipv6) if is_far else ANY_ADDRESS[ipv6]
-            if is_far and end != INTERNET:
+    span = span_of(end, ipv6=ipv6)
+    if not span or (terms.well_behaved and end == NEIGHBOR):
+        return
+    own = _first_of_family(map(parse_address, end.addresses), ipv6=ipv6)
+    for port in ports_of(network, end):
+        on_link = subnets((address for _, address in network.routers(port.datapath)), ipv6=ipv6)
+        is_behind_routers = end == INTERNET or not (span - PUBLIC[ipv6] or span & on_link)
+        if is_behind_routers:
+            # Its packets come from a router's MAC address, and only if the routers send their destination to this port.
+            destinations = routed_to(network, port.datapath, ipv6)
+            if end != INTERNET:
                 # A named subnet may be the operator's own, with routes to the private addresses that are used outside.
                 destinations = union([destinations, *routes_toward(network, port.datapath, watch).values()])
-            if end != INTERNET:
-                sources = span
-            elif terms.well_behaved:
-                sources = span - _inside(network, ipv6)
-            else:
-                sources = ANY_ADDRESS[ipv6]
-            usual = own or PortAddress(span.nearest(on_link[-1] - 2 if on_link else 1), ipv6, -1)
-            macs, source_macs = (UNICAST, _source_macs(network)) if is_far else (ANY_MAC, UNICAST)
-            yield Spoofer(PartyMember(port, usual), sources, macs, destinations, source_macs, (end.key, is_far))
+            macs, source_macs = UNICAST, _source_macs(network)
+        else:
+            destinations = ANY_ADDRESS[ipv6]
+            macs, source_macs = ANY_MAC, UNICAST
+        if end != INTERNET:
+            sources = span
+        elif terms.well_behaved:
+            sources = span - _inside(network, ipv6)
+        else:
+            sources = ANY_ADDRESS[ipv6]
+        # Examples use this address. Without one of its own, the sender gets one at the end of the subnet.
+        usual = own or PortAddress(span.nearest(on_link[-1] - 2 if on_link else 1), ipv6, -1)
+        yield Spoofer(PartyMember(port, usual), sources, macs, destinations, source_macs, (end.key, is_behind_routers))
+
+
+def _first_of_family(addresses: Iterable[PortAddress | None], *, ipv6: bool) -> PortAddress | None:
+    return next((each for each in addresses if each and each.ipv6 == ipv6), None)
 
 
 @remembered
@@ -256,40 +273,37 @@ def _source_macs(network: ReadNetwork) -> RangeSet:
     return UNICAST - exactly({mac_in((text,)) for row in rows for text in row.addresses} - {UNKNOWN_MAC})
 
 
-def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:
+def _spoofers_of_vm(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:
     """A `Spoofer` for the VM's own port and for each port of its containers, which it can use by VLAN tag.
 
     Port security is applied later, when the packets are followed.
     """
     ipv6 = watch.ipv6
-    anywhere = ANY_ADDRESS[watch.ipv6]
-    is_named = "@" in end.key and not network.port(end.key)
+    anywhere = ANY_ADDRESS[ipv6]
+    names_address = "@" in end.key and not network.port(end.key)
     ports = [port for port in ports_of(network, end) if port.kind in MACHINES]
-    for port in (
-        ports
-        if terms.well_behaved
-        else [*ports, *(child for each in ports for child in children(network).get(each.name, ()))]
-    ):
-        named = (parse_address(text, mac_in((*port.addresses, *port.security))) for text in end.addresses)
-        own = next(
-            (each for each in named if each and each.ipv6 == ipv6), PortAddress(1, ipv6, -1, mac_in(port.addresses))
-        )
-        secured = None if is_named or port.datapath in watch.near else secured_addresses(port, ipv6=ipv6)
+    if not terms.well_behaved:
+        ports += [child for parent in ports for child in children(network).get(parent.name, ())]
+    for port in ports:
         entry = sending_port(network, port)
-        if secured is not None and not terms.well_behaved:
-            yield from (Spoofer(PartyMember(entry, each), None, ANY_MAC, anywhere) for each in secured)
-        elif not terms.well_behaved or is_named:
-            yield Spoofer(PartyMember(entry, own), span_of(end, ipv6=ipv6) if is_named else anywhere, ANY_MAC, anywhere)
+        mac = mac_in((*port.addresses, *port.security))
+        own = _first_of_family((parse_address(text, mac) for text in end.addresses), ipv6=ipv6)
+        own = own or PortAddress(1, ipv6, -1, mac_in(port.addresses))
+        if names_address:
+            yield Spoofer(PartyMember(entry, own), span_of(end, ipv6=ipv6), ANY_MAC, anywhere)
+        elif terms.well_behaved:
+            listed = (*allowed_by(port.security), *addresses_in(port.addresses))
+            usable = {each.ip: each for each in listed if each.ipv6 == ipv6}
+            if not usable and end.family(ipv6=ipv6):
+                usable = {own.ip: own}
+            for address in usable.values():
+                yield Spoofer(PartyMember(entry, address), None, UNICAST, anywhere - MULTICAST[ipv6])
+        elif port.datapath not in watch.near and (secured := secured_addresses(port, ipv6=ipv6)) is not None:
+            # A shortcut: no other source would pass port security and a router.
+            for address in secured:
+                yield Spoofer(PartyMember(entry, address), None, ANY_MAC, anywhere)
         else:
-            usable = {
-                each.ip: each
-                for each in (*allowed_by(port.security), *addresses_in(port.addresses))
-                if each.ipv6 == ipv6
-            }
-            usable = usable if usable or not end.family(ipv6=ipv6) else {own.ip: own}
-            yield from (
-                Spoofer(PartyMember(entry, each), None, UNICAST, anywhere - MULTICAST[ipv6]) for each in usable.values()
-            )
+            yield Spoofer(PartyMember(entry, own), anywhere, ANY_MAC, anywhere)
 
 
 def secured_addresses(port: LogicalPort, *, ipv6: bool) -> list[PortAddress] | None:
@@ -298,12 +312,21 @@ def secured_addresses(port: LogicalPort, *, ipv6: bool) -> list[PortAddress] | N
     None unless `port_security` lists each address individually.
     """
     listed = allowed_by(port.security)
-    is_exact = all(each.ip & ~each.mask or each.mask & 1 for each in listed)
-    is_plain = [entry.ips and not entry.is_virtual for entry in entries_in_effect(port.security)]
-    if port.kind or not listed or not is_exact or not all(is_plain):
+    if port.kind or not listed or not all(map(_is_one_address, listed)):
+        return None
+    if not all(entry.ips and not entry.is_virtual for entry in entries_in_effect(port.security)):
         return None
     found = [each for each in listed if each.ipv6 == ipv6]
-    return [*found, *{PortAddress(link_local(each.mac), True, -1, each.mac) for each in found if ipv6}]
+    if ipv6:
+        found += {PortAddress(link_local(each.mac), True, -1, each.mac) for each in found}
+    return found
+
+
+def _is_one_address(address: PortAddress) -> bool:
+    """In port security, 10.0.0.5/24 and 10.0.0.5/32 allow one address, and 10.0.0.0/24 allows the subnet."""
+    has_host_part = address.ip & ~address.mask
+    has_full_mask = address.mask & 1
+    return bool(has_host_part or has_full_mask)
 
 
 def _at_targets(attack: Attack, targets: EndSet, terms: ExposureTerms) -> Iterator[tuple[End, PacketSet, str]]:
@@ -337,7 +360,8 @@ def _for_end(attack: Attack, end: End, port: LogicalPort, packets: PacketSet, te
         return inside + (divide(others, IP_DST, wanted)[0] if end.port else [])
     if terms.well_behaved:
         own = addresses_of(attack.network, port, ipv6=ipv6)
-        own |= routed_to_vm(attack.network, port, ipv6=ipv6) if port.name in attack.watch.next_hops else RangeSet()
+        if port.name in attack.watch.next_hops:
+            own |= routed_to_vm(attack.network, port, ipv6=ipv6)
         return within(packets.destination, own.ranges(), packets.boxes)[0]
     return packets.boxes
 
@@ -350,14 +374,14 @@ def _relayed(
     is_flooded = packets.fields[slot.ETH_DST] == UNKNOWN_MAC and attack.network.localnets(port.datapath)
     if not is_diverted or is_flooded or (port.kind in OUTWARD and port.kind != "remote"):
         return
-    strays = within(packets.destination, attack.watch.addresses.ranges(), owned(attack.context, port, packets)[1])[0]
+    _, for_others = owned(attack.context, port, packets)
+    strays, _ = within(packets.destination, attack.watch.addresses.ranges(), for_others)
     for end in targets:
-        if strays and port not in ports_of(attack.network, end):
-            whole = end.port is not None and is_whole(attack.network, end) and not end.is_guessed
-            span = (
-                addresses_of(attack.network, end.port, ipv6=packets.ipv6)
-                if whole and end.port
-                else span_of(end, ipv6=packets.ipv6)
-            )
-            doubt = f"it goes to {called(port)}, which may forward it"
-            yield end, packets.copy(within(packets.destination, span.ranges(), strays)[0]), doubt
+        if not strays or port in ports_of(attack.network, end):
+            continue
+        if end.port and is_whole(attack.network, end) and not end.is_guessed:
+            span = addresses_of(attack.network, end.port, ipv6=packets.ipv6)
+        else:
+            span = span_of(end, ipv6=packets.ipv6)
+        boxes, _ = within(packets.destination, span.ranges(), strays)
+        yield end, packets.copy(boxes), f"it goes to {called(port)}, which may forward it"

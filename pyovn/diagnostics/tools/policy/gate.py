@@ -1,4 +1,9 @@
-"""Finds the `must` and `never` expectations that a northbound change would newly break."""
+"""Finds the `must` and `never` expectations that a northbound change would newly break.
+
+For example, `must web1 db1 tcp 5432` holds today, and fails after a new ACL: the gate reports it. If the line failed
+before too, the gate reports it only if it now fails for more packets. A `must` line that still passes the logical flows
+is reported as unclear if it would need something new of the hosts or of the outside; see `new_facts.py`.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +42,7 @@ from pyovn.diagnostics.tools.policy.expectations import (
     groups_of,
     parts_of,
 )
-from pyovn.diagnostics.tools.policy.exposure import ExposureTerms, arrivals
+from pyovn.diagnostics.tools.policy.exposure import Arrival, ExposureTerms, arrivals
 from pyovn.diagnostics.tools.policy.new_facts import LineFacts, changed_facts
 from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.diagnostics.tools.policy.unusual import only_in
@@ -98,11 +103,8 @@ class Gate:
     def no_longer_covered(self, expectations: Sequence[Expectation]) -> Iterator[str]:
         """A phrase for each line that would stop naming some VMs, although their ports remain."""
         for expected in expectations:
-            old, new = (
-                {end for ends in ends_of(each, expected) for end in ends if end.port}
-                for each in (self._before, self._after)
-            )
-            kept = {end.key for end in new}
+            old = {end for end in chain(*ends_of(self._before, expected)) if end.port}
+            kept = {end.key for end in chain(*ends_of(self._after, expected)) if end.port}
             if names := sorted(end.name for end in old if end.key not in kept and self._after.port(end.key)):
                 yield f"{some_of(names)}, which would no longer be in the groups of line {expected.line}"
 
@@ -113,33 +115,28 @@ class Gate:
             return None
         earlier = check(before, expected, False, self._well_behaved).result
         is_newly_lost = expected.must and (earlier, result.result) == (UNCLEAR, FAILED)
-        return result if earlier == OK or is_newly_lost or self._is_worse((after, before), expected) else None
-
-    def _is_worse(self, sides: tuple[ReadNetwork, ReadNetwork], expected: Expectation) -> bool:
-        """Whether an expectation that fails in both networks is violated or unclear for additional packets in the
-        first. Packets that are certainly lost there count too, if their outcome is unknown in the second.
-        """
+        if earlier == OK or is_newly_lost:
+            return result
         if expected.must:
-            new, old = (
-                [box for part in reviewed(network, parts_of(network, expected)) for box in part.missing]
-                for network in sides
-            )
-            doubts, known = (_doubted(network, expected) for network in sides)
-            newly_doubted = (
-                box for sentence, boxes in doubts.items() for box in subtract(boxes, known.get(sentence, []))
-            )
-            unknown, hoped = (_undecided(network, expected) for network in sides)
-            ruled_out = subtract(intersect(hoped, new), unknown)
-            return bool(to_others([*subtract([*new, *newly_doubted], old), *ruled_out]))
-        terms = ExposureTerms(expected.traffic, self._well_behaved)
+            is_worse = _misses_more(before, after, expected)
+        else:
+            is_worse = self._lets_more_through(before, after, expected)
+        return result if is_worse else None
+
+    def _lets_more_through(self, before: ReadNetwork, after: ReadNetwork, expected: Expectation) -> bool:
+        """Whether a `never` line that fails in both networks fails for additional packets after the change."""
+
+        def arrivals_in(network: ReadNetwork) -> list[Arrival]:
+            ends = ends_of(network, expected)
+            terms = ExposureTerms(expected.traffic, self._well_behaved)
+            return list(arrivals(network, ends[0], ends[1], terms)) if ends else []
+
         try:
-            some, others = (
-                list(arrivals(each, ends[0], ends[1], terms)) if (ends := ends_of(each, expected)) else []
-                for each in sides
-            )
+            new = arrivals_in(after)
+            old = arrivals_in(before)
         except Undecidable:
             return True
-        return any(only_in(some, others, [], is_loss=False))
+        return any(only_in(new, old, [], is_loss=False))
 
     def _doubts(self, expected: Expectation) -> Iterator[str]:
         """The reasons why a `must` line may fail after the change, although its logical flows are no worse."""
@@ -163,9 +160,8 @@ class Gate:
                 or any(changed_facts(after, LineFacts(network, expected)))
             ):
                 yield f"it would depend on {need.table} {need.row}: {need.sentence}"
-        yield from (
-            f"it would fail on the hosts as they are now: {reason}" for reason in self._faults_of_hosts(expected)
-        )
+        for reason in self._faults_of_hosts(expected):
+            yield f"it would fail on the hosts as they are now: {reason}"
 
     def _faults_of_hosts(self, expected: Expectation) -> Iterator[str]:
         """The reasons why traffic that passes now would be lost on the hosts as they are, for example at an unbound
@@ -192,6 +188,30 @@ class Gate:
                     yield part, lost
 
 
+def _misses_more(before: ReadNetwork, after: ReadNetwork, expected: Expectation) -> bool:
+    """Whether a `must` line that fails in both networks is violated or unclear for additional packets after the change.
+
+    Packets that are certainly lost after it count too, if their outcome was unknown before.
+    """
+    missing_after = _missing(after, expected)
+    missing_before = _missing(before, expected)
+    doubted_after = _doubted(after, expected)
+    doubted_before = _doubted(before, expected)
+    newly_doubted = list[Box]()
+    for reason, boxes in doubted_after.items():
+        newly_doubted += subtract(boxes, doubted_before.get(reason, []))
+    newly_failing = subtract([*missing_after, *newly_doubted], missing_before)
+    possible_after = _undecided(after, expected)
+    possible_before = _undecided(before, expected)
+    ruled_out = subtract(intersect(possible_before, missing_after), possible_after)
+    return bool(to_others([*newly_failing, *ruled_out]))
+
+
+def _missing(network: ReadNetwork, expected: Expectation) -> list[Box]:
+    """The packets of a `must` line that do not pass."""
+    return [box for part in reviewed(network, parts_of(network, expected)) for box in part.missing]
+
+
 def _without(network: ReadNetwork, names: Collection[str]) -> ReadNetwork:
     """A network without these ports."""
     hidden = {port.uuid for port in map(network.port, names) if port}
@@ -207,14 +227,21 @@ def _passes(network: ReadNetwork, expected: Expectation) -> bool:
 
 
 def _passing_part(network: ReadNetwork, expected: Expectation) -> Expectation:
-    """A `must` line without the targets that no sender reaches, and without the senders that miss any other target."""
+    """A `must` line without the targets that no sender reaches, and without the senders that miss any other target.
+
+    If no VM reaches db2 and only web3 misses db1, `must web db` becomes the same line without db2 and web3.
+    """
     parts = parts_of(network, expected)
     reached = spread((box for part in parts for box in part.reliable), TARGET)
-    missing = [(part, *divide(part.missing, TARGET, reached)) for part in parts]
-    missing = [(part, to_others(some), others) for part, some, others in missing]
-    senders = {part.senders[each].key for part, boxes, _ in missing for each in members(spread(boxes, SENDER))}
-    targets = {part.targets[each].key for part, _, boxes in missing for each in members(spread(boxes, TARGET))}
-    return expected._replace(left_out=(frozenset(senders), frozenset(targets))) if senders or targets else expected
+    senders = set[str]()
+    targets = set[str]()
+    for part in parts:
+        to_reached, to_unreached = divide(part.missing, TARGET, reached)
+        senders.update(part.senders[each].key for each in members(spread(to_others(to_reached), SENDER)))
+        targets.update(part.targets[each].key for each in members(spread(to_unreached, TARGET)))
+    if not senders and not targets:
+        return expected
+    return expected._replace(left_out=(frozenset(senders), frozenset(targets)))
 
 
 def _doubted(network: ReadNetwork, expected: Expectation) -> dict[str, list[Box]]:

@@ -3,6 +3,9 @@
 Logical flows can pass the traffic on both sides of a change that breaks it. So the traffic may need no new fact: only
 those that it uses today are known to be true. It may also lose no alternative, such as an address family, because the
 VMs may use just that one.
+
+For example, a change makes a VIP lead to port 8080 of its backend instead of port 80. The flows deliver the traffic as
+before, but `changed_facts` says "it would need web1 to listen on port 8080".
 """
 
 from __future__ import annotations
@@ -10,8 +13,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from functools import cached_property
 from itertools import chain, product
+from typing import NamedTuple
 
 from pyovn.diagnostics.engine.explain.dhcp import without_lease
+from pyovn.diagnostics.engine.reach.exchange import Sending
 from pyovn.diagnostics.engine.reach.parties import Party
 from pyovn.diagnostics.engine.reach.space import SENDER, Box, divide, intersect, subtract, subtract_similar, to_others
 from pyovn.diagnostics.engine.reach.used_facts import UsedFact
@@ -41,17 +46,31 @@ def changed_facts(before: LineFacts, after: LineFacts) -> Iterator[str]:
     """A sentence for each fact that the traffic needs only after a change, and for each alternative that it has only
     before.
     """
-    true = {fact.key for fact, _ in before.needs(before)}
+    needed_today = {fact.key for fact, _ in before.needs(before)}
     for fact, boxes in after.needs(before):
-        if not fact.is_known and fact.key not in true:
-            boxes = intersect(boxes, before.answered) if fact.kind in _FOR_EACH_VM else boxes
-            if after.parts and to_others(after.parts[0].without_node_ports(intersect(boxes, after.answered))):
-                yield f"it would need {fact.sentence}"
+        if fact.is_known or fact.key in needed_today or not after.parts:
+            continue
+        if fact.kind in _FOR_EACH_VM:
+            boxes = intersect(boxes, before.answered)
+        passing = after.parts[0].without_node_ports(intersect(boxes, after.answered))
+        if to_others(passing):
+            yield f"it would need {fact.sentence}"
     kept = {fact.key: boxes for fact, boxes in after.alternatives(before)}
     asked = [box for part in after.parts for box in part.asked] or _ALL_PACKETS
     for fact, boxes in before.alternatives(before):
-        if not fact.is_known and to_others(intersect(subtract_similar(boxes, kept.get(fact.key, [])), asked)):
+        if fact.is_known:
+            continue
+        lost = subtract_similar(boxes, kept.get(fact.key, []))
+        if to_others(intersect(lost, asked)):
             yield f"it would lose {fact.sentence}"
+
+
+class _EndInFamily(NamedTuple):
+    """A sender or a target, with one address family."""
+
+    dimension: int
+    element: int
+    ipv6: bool
 
 
 class LineFacts:
@@ -84,12 +103,11 @@ class LineFacts:
         """
         for dimension, ends in enumerate(self._ends):
             for key in sorted(end.key for end in ends if end.port is None):
-                yield (
-                    Fact(FactKind.PLAIN_ADDRESS, (dimension, key), f"{key} as an address that leads to no port"),
-                    _ALL_PACKETS,
-                )
+                sentence = f"{key} as an address that leads to no port"
+                yield Fact(FactKind.PLAIN_ADDRESS, (dimension, key), sentence), _ALL_PACKETS
 
     def _of_vms(self, today: LineFacts) -> Iterator[UsedFact]:
+        """That the receivers listen and run, and that the VMs without DHCP have static addresses."""
         network = self.network
         ports = set(self.ports)
         is_new_service = not any(landing.port for landing, _ in today._landings)
@@ -103,19 +121,20 @@ class LineFacts:
             if self._up and port and not port.kind:
                 yield Fact(FactKind.RUNNING, name, f"{name}, whose port is not up", name in self._up), boxes
         for name in sorted(without_lease(network, ports)):
-            yield (
-                Fact(FactKind.STATIC_ADDRESS, name, f"a static address in {name}, which would get no DHCP reply"),
-                self.answered,
-            )
+            sentence = f"a static address in {name}, which would get no DHCP reply"
+            yield Fact(FactKind.STATIC_ADDRESS, name, sentence), self.answered
+        yield from self._of_advertisements(today.network)
+
+    def _of_advertisements(self, today: ReadNetwork) -> Iterator[UsedFact]:
+        """That VMs which send IPv6 through a router cope with a change of its advertisements."""
         for sending in self._sendings:
             sent = sending.packets
-            switch = sending.packets.datapath
-            is_routed = (
-                sent.ipv6
-                and sending.next_hop != sent.destination
-                and network.kind_at(sent.fields[INPORT]) not in OUTWARD
-            )
-            if is_routed and advertised(today.network, switch.uuid) not in (set(), advertised(network, switch.uuid)):
+            switch = sent.datapath
+            is_routed = sent.ipv6 and sending.next_hop != sent.destination
+            if not is_routed or self.network.kind_at(sent.fields[INPORT]) in OUTWARD:
+                continue
+            old = advertised(today, switch.uuid)
+            if old and old != advertised(self.network, switch.uuid):
                 sentence = f"the VMs of {place(switch)} to work with other router advertisements, or none"
                 yield Fact(FactKind.ADVERTISEMENTS, switch.uuid, sentence), self.answered
 
@@ -125,18 +144,10 @@ class LineFacts:
         if self.network is today or not any(step.datapath.uuid in physical_ports(self.network) for step in steps):
             return
         for (name, prefix), sending in product(_new_claims(self.network, today), self._sendings):
-            for arrival in sending.arrivals:
-                fields = sending.packets.destination, *(hop for hop, _ in arrival.assumed)
-                for address in (
-                    text_of(number, ipv6=arrival.ipv6) for field in fields for number, _ in cases(field, arrival.boxes)
-                ):
-                    if is_within(address, prefix):
-                        yield (
-                            Fact(
-                                FactKind.ARP_REPLY, address, f"the physical network not to learn {address} from {name}"
-                            ),
-                            _ALL_PACKETS,
-                        )
+            for address in _resolved_addresses(sending):
+                if is_within(address, prefix):
+                    sentence = f"the physical network not to learn {address} from {name}"
+                    yield Fact(FactKind.ARP_REPLY, address, sentence), _ALL_PACKETS
 
     def _segments(self) -> Iterator[UsedFact]:
         """The segments that carry unicast packets.
@@ -147,29 +158,26 @@ class LineFacts:
         ports = []
         for sending in chain(*(passage.sendings for passage in self._passages if passage.answered)):
             for arrival in sending.arrivals:
-                ports += [
-                    network.localnet_at(sending.packets.fields[INPORT]),
-                    *(network.port(name) for _, name in arrival.assumed),
-                ]
-                ports += [
-                    port for fact in arrival.facts if fact.segment for port in ports_on_segment(network, fact.segment)
-                ]
+                ports.append(network.localnet_at(sending.packets.fields[INPORT]))
+                ports += (network.port(name) for _, name in arrival.assumed)
+                for fact in arrival.facts:
+                    if fact.segment:
+                        ports += ports_on_segment(network, fact.segment)
         for port in dict.fromkeys(ports):
             if port and port.kind == "localnet" and "unknown" in port.addresses:
                 sentence = f"its path through the physical network and VLAN of {port.name}"
-                yield (
-                    Fact(FactKind.SEGMENT, network.segment(port), sentence, len(network.localnets(port.datapath)) == 1),
-                    _ALL_PACKETS,
-                )
+                is_only_one = len(network.localnets(port.datapath)) == 1
+                yield Fact(FactKind.SEGMENT, network.segment(port), sentence, is_only_one), _ALL_PACKETS
 
     def _families(self) -> Iterator[UsedFact]:
+        """IPv4 and IPv6, each with the packets that it carries."""
         for ipv6 in (False, True):
             boxes = []
             for part in self.parts:
-                answered = (
-                    box for passage in part.passages if passage.context.sender.ipv6 == ipv6 for box in passage.answered
-                )
-                boxes += subtract(part.asked, part.without_node_ports(subtract(part.asked, answered)))
+                passages = [passage for passage in part.passages if passage.context.sender.ipv6 == ipv6]
+                answered = [box for passage in passages for box in passage.answered]
+                unanswered = part.without_node_ports(subtract(part.asked, answered))
+                boxes += subtract(part.asked, unanswered)
             yield Fact(FactKind.FAMILY, ipv6, f"its path by IPv{6 if ipv6 else 4}"), boxes
 
     def _vm_addresses(self, today: LineFacts) -> Iterator[UsedFact]:
@@ -177,31 +185,39 @@ class LineFacts:
 
         A new address stands in for those that are gone.
         """
-        for end, addresses in today._by_address.items():
-            dimension, element, _ = end
-            own = self._by_address.get(end, {})
-            if len(addresses) > 1:
-                for address in addresses:
-                    boxes = own.get(address, [] if own.keys() <= addresses.keys() else _ALL_PACKETS)
-                    sentence = f"its path {'from' if dimension == SENDER else 'to'} the address {address}"
-                    yield Fact(FactKind.VM_ADDRESS, (end, address), sentence), divide(boxes, dimension, 1 << element)[0]
+        for end, old in today._by_address.items():
+            new = self._by_address.get(end, {})
+            if len(old) <= 1:
+                continue
+            has_new_address = not new.keys() <= old.keys()
+            for address in old:
+                boxes = new.get(address, _ALL_PACKETS if has_new_address else [])
+                own_boxes, _ = divide(boxes, end.dimension, 1 << end.element)
+                sentence = f"its path {'from' if end.dimension == SENDER else 'to'} the address {address}"
+                yield Fact(FactKind.VM_ADDRESS, (end, address), sentence), own_boxes
 
     @cached_property
-    def _by_address(self) -> dict[tuple[int, int, bool], dict[str, list[Box]]]:
-        """For the dimension, element and family of each endpoint, the answered packets of the parties that have each of
-        its addresses.
-        """
+    def _by_address(self) -> dict[_EndInFamily, dict[str, list[Box]]]:
+        """For each address of each endpoint, the answered packets of the parties that have it."""
         by_party: dict[Party, list[Box]] = {}
         for passage in self._passages:
             for party in (passage.context.sender, passage.context.receiver):
                 by_party.setdefault(party, []).extend(passage.answered)
-        found: dict[tuple[int, int, bool], dict[str, list[Box]]] = {}
+        found: dict[_EndInFamily, dict[str, list[Box]]] = {}
         for party, boxes in by_party.items():
             for element, member in party.members.items():
-                found.setdefault((party.dimension, element, party.ipv6), {}).setdefault(str(member.address), []).extend(
-                    boxes
-                )
+                by_address = found.setdefault(_EndInFamily(party.dimension, element, party.ipv6), {})
+                by_address.setdefault(str(member.address), []).extend(boxes)
         return found
+
+
+def _resolved_addresses(sending: Sending) -> Iterator[str]:
+    """The destinations and the external next hops of the packets that arrive."""
+    for arrival in sending.arrivals:
+        next_hops = [hop for hop, _ in arrival.assumed]
+        for field in (sending.packets.destination, *next_hops):
+            for number, _ in cases(field, arrival.boxes):
+                yield text_of(number, ipv6=arrival.ipv6)
 
 
 @remembered
@@ -209,7 +225,7 @@ def _new_claims(network: ReadNetwork, today: ReadNetwork) -> list[tuple[str, str
     """The prefixes on physical networks for which a further router starts to answer ARP, each after a name for that
     router.
 
-    `checks/contested.py` trusts gateway routers and ARP proxies to share addresses on purpose. A change does not get
+    `undecided/contested.py` trusts gateway routers and ARP proxies to share addresses on purpose. A change does not get
     that trust.
     """
     claims = sorted(_arp_proxies(network) - _arp_proxies(today))

@@ -2,11 +2,13 @@
 `never` lines of `pyovn check` cover.
 
 Every packet that arrives only after the change is reported. A packet that arrives only before the change is reported
-unless its source is spoofed.
+unless its source is spoofed. For example, removing web1's port security changes no ordinary traffic, but db1 then gets
+packets from web1 with any source address.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from functools import reduce
 from operator import or_
@@ -15,7 +17,7 @@ from pyovn.diagnostics.engine.reach import headers
 from pyovn.diagnostics.engine.reach.forging import Spoofer, standing_for
 from pyovn.diagnostics.engine.reach.headers import ANY_MAC, ETH_SRC, IP_DST, IP_SRC
 from pyovn.diagnostics.engine.reach.space import PORT, SENDER, TARGET, Box, divide, members, spread, subtract, tidy
-from pyovn.diagnostics.engine.reach.traffic import ANY_PORT, is_ping
+from pyovn.diagnostics.engine.reach.traffic import ANY_PORT, NO_PORT, is_ping
 from pyovn.diagnostics.engine.reach.values import OUTPORT, is_chosen, number_at
 from pyovn.diagnostics.model.database.memory import remembered
 from pyovn.diagnostics.model.endpoints.groups import ends_in, everybody
@@ -36,38 +38,50 @@ def only_in(
 
     The ordinary traffic in `reported` is omitted.
     """
-    theirs: dict[tuple[str, bool], list[Arrival]] = {}
-    for each in others:
-        theirs.setdefault((each.target.key, each.packets.ipv6), []).append(each)
-    index = {key: _Rivals(arrived) for key, arrived in theirs.items()}
-    for each in some:
-        boxes = index.get((each.target.key, each.packets.ipv6), _Rivals([])).lack(each)
-        boxes = subtract(boxes, _widened(each, reported)) if boxes else []
-        boxes = divide(boxes, IP_DST, PUBLIC[each.packets.ipv6])[1] if _is_also_internet(each) else boxes
-        boxes = _genuine(each, boxes) if is_loss else boxes
+    rivals: dict[tuple[str, bool], _Rivals] = defaultdict(_Rivals)
+    for other in others:
+        rivals[other.target.key, other.packets.ipv6].arrivals.append(other)
+    for arrival in some:
+        ipv6 = arrival.packets.ipv6
+        boxes = rivals[arrival.target.key, ipv6].lack(arrival)
         if boxes:
-            yield each._replace(packets=each.packets.copy(tidy(boxes)))
+            boxes = subtract(boxes, _with_any_headers(arrival, reported))
+        if _is_also_internet(arrival):
+            _, boxes = divide(boxes, IP_DST, PUBLIC[ipv6])
+        if is_loss:
+            boxes = _genuine(arrival, boxes)
+        if boxes:
+            yield arrival._replace(packets=arrival.packets.copy(tidy(boxes)))
 
 
 class _Rivals:
     """The arrivals at one target on the other side of the change."""
 
-    def __init__(self, arrived: list[Arrival]) -> None:
-        self._arrived = arrived
-        self._known: dict[tuple[bool, int], set[Box]] = {}
+    def __init__(self) -> None:
+        self.arrivals: list[Arrival] = []
+        self._cache: dict[tuple[bool, int], set[Box]] = {}
 
     def lack(self, own: Arrival) -> list[Box]:
         """The packets of `own` that are not among these arrivals, or are less certain there."""
-        key = bool(own.doubt), spread(own.packets.boxes, SENDER)
-        if key not in self._known:
-            rivals = (other for other in self._arrived if own.doubt or not other.doubt)
-            self._known[key] = {box for other in rivals for box in _as_sent_by(own, other) if box[SENDER] & key[1]}
-        boxes = [box for box in own.packets.boxes if box not in self._known[key]]
+        theirs = self._comparable_to(own)
+        boxes = [box for box in own.packets.boxes if box not in theirs]
         # Most other arrivals have different destinations. Filter them out first, because `subtract` compares every pair
         # of boxes.
         destinations = reduce(or_, (box[IP_DST] for box in boxes), NOTHING)
-        near = [box for box in self._known[key] if box[IP_DST] & destinations] if boxes else []
+        near = [box for box in theirs if box[IP_DST] & destinations] if boxes else []
         return subtract(boxes, standing_for(own.packets, near))
+
+    def _comparable_to(self, own: Arrival) -> set[Box]:
+        """The packets from the senders of `own` that arrive at least as certainly."""
+        senders = spread(own.packets.boxes, SENDER)
+        key = bool(own.doubt), senders
+        if key not in self._cache:
+            boxes = set[Box]()
+            for other in self.arrivals:
+                if own.doubt or not other.doubt:
+                    boxes.update(box for box in _as_sent_by(own, other) if box[SENDER] & senders)
+            self._cache[key] = boxes
+        return self._cache[key]
 
 
 def _is_also_internet(arrival: Arrival) -> bool:
@@ -84,45 +98,56 @@ def _is_also_internet(arrival: Arrival) -> bool:
 
 
 def _as_sent_by(own: Arrival, other: Arrival) -> Iterator[Box]:
-    """The packets of `other`, with their senders renumbered as in `own`.
+    """The packets of `other`, also with their senders renumbered as in `own`.
 
-    The numbers differ if port security lists the sender's addresses only before or only after the change.
+    A port without port security is one element of `SENDER`, whose packets can have any source. With port security, it
+    is one element for each of its addresses. So the numbers differ if the change adds or removes port security.
     """
     yield from other.packets.boxes
-    new = [each for each in members(spread(own.packets.boxes, SENDER)) if each not in other.senders]
-    for element in new:
+    for element in members(spread(own.packets.boxes, SENDER)):
+        if element in other.senders:
+            continue
+        mine = own.attack.spoofers[element]
+        is_secured = mine.sources is None
         for twin in members(spread(other.packets.boxes, SENDER)):
-            mine = own.attack.spoofers[element]
             theirs = other.attack.spoofers[twin]
-            if _entry_key(own.senders[element], mine) != _entry_key(other.senders[twin], theirs) or (
-                mine.sources is None
-            ) == (theirs.sources is None):
+            is_same_port = _entry_key(own.senders[element], mine) == _entry_key(other.senders[twin], theirs)
+            if not is_same_port or is_secured == (theirs.sources is None):
                 continue
-            address = (mine if mine.sources is None else theirs).member.address
-            pinned = {SENDER: 1 << twin, IP_SRC: exactly([address.ip]), ETH_SRC: exactly([address.mac])}
-            free = {IP_SRC: ANY_ADDRESS[address.ipv6], ETH_SRC: ANY_MAC} if mine.sources is None else {}
-            for box in headers.restricted(other.packets.boxes, dict(pinned)):
-                yield tuple(({SENDER: 1 << element} | free).get(at, values) for at, values in enumerate(box))
+            # Both can send only the packets with the secured address.
+            address = mine.member.address if is_secured else theirs.member.address
+            common = {SENDER: 1 << twin, IP_SRC: exactly([address.ip]), ETH_SRC: exactly([address.mac])}
+            replacements: dict[int, object] = {SENDER: 1 << element}
+            if is_secured:
+                # The element itself stands for the address, so its boxes leave these dimensions open.
+                replacements |= {IP_SRC: ANY_ADDRESS[address.ipv6], ETH_SRC: ANY_MAC}
+            for box in headers.restricted(other.packets.boxes, dict(common)):
+                yield tuple(replacements.get(dimension, values) for dimension, values in enumerate(box))
 
 
 def _entry_key(end: End, spoofer: Spoofer) -> tuple[str, str]:
     return end.key, spoofer.member.port.name if spoofer.member.port else ""
 
 
-def _widened(arrival: Arrival, reported: list[Box]) -> Iterator[Box]:
+def _with_any_headers(arrival: Arrival, reported: list[Box]) -> Iterator[Box]:
     """All packets, with any other header fields, that have the endpoints, protocols and L4 ports of the ordinary
     traffic in `reported`.
+
+    `reported` numbers the endpoints, whereas an arrival numbers its spoofers. The set -1 has all values.
     """
     number = arrival.attack.network.end_number
-    everything = _everything(ipv6=arrival.packets.ipv6)
+    ipv6 = arrival.packets.ipv6
+    other_fields = _everything(ipv6=ipv6)
     for box in reported:
-        if box[TARGET] >> number(arrival.target.key) & 1:
-            senders = sum(
-                1 << element for element, end in arrival.senders.items() if box[SENDER] >> number(end.key) & 1
-            )
-            ports = -1 if is_ping(box) or box[PORT] in (ANY_PORT, 1) else box[PORT]
-            if senders:
-                yield (senders, -1, protocols_of(box, ipv6=arrival.packets.ipv6), -1, ports, *everything)
+        if not box[TARGET] & (1 << number(arrival.target.key)):
+            continue
+        spoofers = 0
+        for element, end in arrival.senders.items():
+            if box[SENDER] & (1 << number(end.key)):
+                spoofers |= 1 << element
+        names_ports = not is_ping(box) and box[PORT] not in (ANY_PORT, NO_PORT)
+        if spoofers:
+            yield (spoofers, -1, protocols_of(box, ipv6=ipv6), -1, box[PORT] if names_ports else -1, *other_fields)
 
 
 def _everything(*, ipv6: bool) -> Box:
@@ -155,10 +180,10 @@ def _of_neighbors(network: ReadNetwork, ipv6: bool) -> RangeSet:
     outward = list[PortAddress]()
     closed = list[PortAddress]()
     for switch in network.switches():
-        (outward if switch.uuid in physical_ports(network) else closed).extend(
-            own for _, own in network.routers(switch.uuid)
-        )
+        addresses = outward if switch.uuid in physical_ports(network) else closed
+        addresses += (own for _, own in network.routers(switch.uuid))
     machines = RangeSet.of(
         each for end in ends_in(everybody(network)) if end.port for each in span_of(end, ipv6=ipv6).ranges()
     )
-    return (ANY_ADDRESS[ipv6] - PUBLIC[ipv6] - subnets(closed, ipv6=ipv6) | subnets(outward, ipv6=ipv6)) - machines
+    unused_private = ANY_ADDRESS[ipv6] - PUBLIC[ipv6] - subnets(closed, ipv6=ipv6)
+    return (unused_private | subnets(outward, ipv6=ipv6)) - machines
