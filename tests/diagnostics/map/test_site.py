@@ -11,9 +11,9 @@ from pyovn.core.machine import NEVER, Close, Closed, Opened
 from pyovn.diagnostics.engine.explain.answer import answer
 from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.diagnostics.tools.map.metrics import metrics
-from pyovn.diagnostics.tools.web.server import IDLE_S
 from pyovn.diagnostics.tools.map.site import Site
 from pyovn.diagnostics.tools.map.view import View
+from pyovn.diagnostics.tools.web.server import IDLE_S
 from tests.diagnostics.picture.networks import ROUTED, Databases
 
 

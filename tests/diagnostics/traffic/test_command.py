@@ -8,9 +8,9 @@ import pytest
 from pyovn.cli.traffic_session import TrafficSession
 from pyovn.command_io.bounded_switch import open_switch
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
-from pyovn.diagnostics.tools.web.prometheus import exposition
 from pyovn.diagnostics.tools.monitoring.traffic import FAMILIES, MAX_SERIES, traffic_metrics
 from pyovn.diagnostics.tools.traffic.series import Amount, Count, Entry, Kind
+from pyovn.diagnostics.tools.web.prometheus import exposition
 from pyovn.lab import load
 from pyovn.lab.prompt import Prompt
 from pyovn.lab.topology_file import SMALL, read

@@ -266,7 +266,9 @@ def looked_up(value: Bits, keys: Collection[int], boxes: list[Box]) -> tuple[lis
     if is_chosen(value):
         # The value has too many numbers to list, so try each key.
         known, misses = within(value, merge((key, key) for key in keys), boxes)
-        for key in keys if known else ():
+        if not known:
+            return hits, misses
+        for key in keys:
             with_key, _ = having(value, key, -1, known)
             if with_key:
                 hits.append((key, with_key))

@@ -18,6 +18,7 @@ from pyovn.diagnostics.model.outside.zones import default_zones
 
 
 def whole_outside(network: ReadNetwork) -> Outside:
+    """The model as `pyovn outside` prints it. An entry of the user replaces the default for the same thing."""
     stated = network.outside
     ports = [port for switch in network.switches() for port in network.ports(switch.uuid, "")]
     routers = _routers(network)
@@ -25,9 +26,9 @@ def whole_outside(network: ReadNetwork) -> Outside:
     bridges = [node.bridge for port in ports if (node := node_of(network, port.name))]
     machines = {machine.address: machine for machine in (*_next_hops(network), *stated.machine)}
     guests = {port.name: Guest(port.name) for port in ports if _is_in_doubt(network, port)} | network.guests
-    names = {network.segment(port)[0] for port in chain(*physical_ports(network).values())}
-    single = sorted(names.difference([""], *(entry.networks for entry in stated.segment)))
-    segments = (*stated.segment, *(JoinedNetworks((name,)) for name in single))
+    all_networks = {network.segment(port)[0] for port in chain(*physical_ports(network).values())} - {""}
+    joined_networks = {name for entry in stated.segment for name in entry.networks}
+    segments = (*stated.segment, *(JoinedNetworks((name,)) for name in sorted(all_networks - joined_networks)))
     return Outside(
         segments, routers, tuple(machines.values()), tuple(guests.values()), tuple(zones.values()), tuple(bridges)
     )
@@ -40,7 +41,8 @@ def _routers(network: ReadNetwork) -> tuple[Router, ...]:
         for router in set(routers_on(network, switch)).difference(network.outside.router):
             same = [other for other in routers if not set(other.interfaces).isdisjoint(router.interfaces)]
             interfaces = tuple(dict.fromkeys(interface for each in (*same, router) for interface in each.interfaces))
-            routers = [*(other for other in routers if other not in same), Router(router.name, interfaces)]
+            routers = [other for other in routers if other not in same]
+            routers.append(Router(router.name, interfaces))
     return (*network.outside.router, *routers)
 
 
@@ -48,16 +50,14 @@ def _next_hops(network: ReadNetwork) -> Iterator[Machine]:
     """The next hops of static routes that can only be on one segment, apart from the physical routers."""
     for hop in sorted({hop for _, hop in chain(*routes_by_router(network).values()) if hop}):
         address = address_of(hop)
-        switches = [
-            switch
-            for switch in physical_ports(network)
-            if any(own.covers(address) for _, own in network.routers(switch))
-        ]
-        segments = {network.segment(port) for switch in switches for port in network.localnets(switch)}
-        taken = {gateway.ip for switch in switches for gateway in external_gateways(network, switch)}
-        if len(segments) == 1 and address.ip not in taken.union(
-            *(own_addresses(network, switch) for switch in switches)
-        ):
+        segments = set()
+        of_routers = set[int]()
+        for switch in physical_ports(network):
+            if any(own.covers(address) for _, own in network.routers(switch)):
+                segments |= {network.segment(port) for port in network.localnets(switch)}
+                of_routers.update(gateway.ip for gateway in external_gateways(network, switch))
+                of_routers.update(own_addresses(network, switch))
+        if len(segments) == 1 and address.ip not in of_routers:
             yield Machine(hop, *segments.pop())
 
 

@@ -35,10 +35,9 @@ class BridgedNode(NamedTuple):
     localnet: LogicalPort
 
     def masquerade(self, position: int = _NODE) -> tuple[str, ...]:
-        return tuple(
-            text_of(subnet.ip + position, ipv6=subnet.ipv6)
-            for subnet in map(address_of, self.bridge.masquerade_subnets)
-        )
+        """An address of each masquerade subnet: with 169.254.0.0/17, the node's is 169.254.0.2."""
+        subnets = map(address_of, self.bridge.masquerade_subnets)
+        return tuple(text_of(subnet.ip + position, ipv6=subnet.ipv6) for subnet in subnets)
 
 
 def node_of(network: ReadNetwork, name: str) -> BridgedNode | None:
@@ -46,11 +45,9 @@ def node_of(network: ReadNetwork, name: str) -> BridgedNode | None:
     for bridge in network.outside.gateway_bridge:
         if name in (bridge.management_port, bridge.router_port):
             return _with_ports(network, bridge)
-    return (
-        _default(network, name.removeprefix(_MANAGEMENT).removeprefix(_UPLINK))
-        if name.startswith((_MANAGEMENT, _UPLINK))
-        else None
-    )
+    if not name.startswith((_MANAGEMENT, _UPLINK)):
+        return None
+    return _default(network, name.removeprefix(_MANAGEMENT).removeprefix(_UPLINK))
 
 
 def _with_ports(network: ReadNetwork, bridge: GatewayBridge) -> BridgedNode | None:
@@ -64,6 +61,7 @@ def _with_ports(network: ReadNetwork, bridge: GatewayBridge) -> BridgedNode | No
 
 @remembered
 def _default(network: ReadNetwork, name: str) -> BridgedNode | None:
+    """The node with this name, as far as the routes that ovn-kubernetes writes show its bridge."""
     management = network.port(_MANAGEMENT + name)
     northbound = network.northbound
     masquerade = []
@@ -74,14 +72,12 @@ def _default(network: ReadNetwork, name: str) -> BridgedNode | None:
             masquerade.append(prefix.with_length)
     if management is None or not masquerade:
         return None
-    is_local = any(
-        route.policy == "src-ip"
-        for route in northbound.among(nb.LogicalRouterStaticRoute, "nexthop", ips_of(management))
+    routes_to_node = northbound.among(nb.LogicalRouterStaticRoute, "nexthop", ips_of(management))
+    is_local = any(route.policy == "src-ip" for route in routes_to_node)
+    bridge = GatewayBridge(
+        _UPLINK + name, management.name, tuple(sorted(masquerade)), "local" if is_local else "shared"
     )
-    return _with_ports(
-        network,
-        GatewayBridge(_UPLINK + name, management.name, tuple(sorted(masquerade)), "local" if is_local else "shared"),
-    )
+    return _with_ports(network, bridge)
 
 
 @remembered
@@ -116,9 +112,8 @@ def local_services(network: ReadNetwork, node: BridgedNode) -> int:
         return 0
     addresses = node.masquerade(_LOCAL_SERVICES)
     ports = 0
-    for row in network.northbound.among(
-        nb.LoadBalancer, "_uuid", sorted(balancers_of(network, node.management.datapath))
-    ):
+    balancers = sorted(balancers_of(network, node.management.datapath))
+    for row in network.northbound.among(nb.LoadBalancer, "_uuid", balancers):
         for vip, _ in vips_of(network, row):
             if without_port(vip) in addresses and (endpoint := parse_endpoint(vip)):
                 ports |= 1 << endpoint.port

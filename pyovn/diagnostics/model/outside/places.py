@@ -1,5 +1,8 @@
 """The places inside the logical network where the machine with an address may be, if the model of the outside does not
 state one: behind a VM, or on a physical network on the inner side of a router, such as a tenant's VLAN.
+
+For example, no port has 10.0.9.5, and a router sends 10.0.9.0/24 to the address of the VM vpn1. Then vpn1's port is a
+place for 10.0.9.5.
 """
 
 from __future__ import annotations
@@ -37,7 +40,9 @@ def may_be_behind(address: str, port: LogicalPort) -> str:
     """The sentence for an address that was taken to be outside."""
     if port.kind in MACHINES:
         return f"{address} may be behind a VM; if so, write {port.name}@{address}"
-    return f"{address} may be {'in the availability zone ' if port.kind == 'remote' else ''}behind {port.name}"
+    if port.kind == "remote":
+        return f"{address} may be in the availability zone behind {port.name}"
+    return f"{address} may be behind {port.name}"
 
 
 @remembered
@@ -63,9 +68,9 @@ def inner_exits(network: ReadNetwork, address: PortAddress) -> tuple[Place, ...]
     for router in routes_by_router(network):
         for prefix, hop in best_hops(network, router, address)[:1]:
             exits = _exits_by_router(network, hop or str(address)).get(router, ())
-            places += (
-                place._replace(is_likely=False) if hop and not is_own_prefix(prefix) else place for place in exits
-            )
+            if hop and not is_own_prefix(prefix):
+                exits = [place._replace(is_likely=False) for place in exits]
+            places += exits
     return tuple(places)
 
 
@@ -79,12 +84,12 @@ def _exits_by_router(network: ReadNetwork, hop: str) -> dict[str, list[Place]]:
         return found
     for port in _router_ports_of(network, End(hop, hop, None, (hop,))):
         side = None if has_gateway(port) else network.peer(port)
-        if side and (localnets := network.localnets(side.datapath)):
-            is_tenant = is_routed_only_by_ovn(network, side.datapath)
-            if is_tenant or network.ports(port.datapath, "chassisredirect"):
-                found.setdefault(network.datapath(port.datapath).northbound, []).append(
-                    Place(localnets[0], is_tenant, port.datapath)
-                )
+        if not side or not (localnets := network.localnets(side.datapath)):
+            continue
+        is_tenant = is_routed_only_by_ovn(network, side.datapath)
+        if is_tenant or network.ports(port.datapath, "chassisredirect"):
+            router = network.datapath(port.datapath).northbound
+            found.setdefault(router, []).append(Place(localnets[0], is_tenant, port.datapath))
     return found
 
 
@@ -97,8 +102,11 @@ def exits_toward(network: ReadNetwork, end: End) -> tuple[Place, ...]:
 def inner_entries(network: ReadNetwork, sender: End, goal: End) -> list[LogicalPort]:
     """The localnet ports of inner physical networks by which a sender without a port may send to a goal."""
     exits = exits_toward(network, sender)
-    routers = {port.datapath for port in _router_ports_of(network, goal) if not has_gateway(port)} if exits else set()
-    return [each.port for each in exits if each.router in routers] or [each.port for each in exits if each.is_likely]
+    if not exits:
+        return []
+    routers = {port.datapath for port in _router_ports_of(network, goal) if not has_gateway(port)}
+    at_router_of_goal = [each.port for each in exits if each.router in routers]
+    return at_router_of_goal or [each.port for each in exits if each.is_likely]
 
 
 def _router_ports_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
@@ -106,8 +114,5 @@ def _router_ports_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
     if end.port:
         return [port for port, _ in network.routers(end.port.datapath)]
     addresses = list(filter(None, map(parse_address, end.addresses)))
-    return [
-        port
-        for name, own in router_addresses(network)
-        if any(map(own.covers, addresses)) and (port := network.port(name))
-    ]
+    names = [name for name, own in router_addresses(network) if any(map(own.covers, addresses))]
+    return list(filter(None, map(network.port, names)))

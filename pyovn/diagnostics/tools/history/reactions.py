@@ -32,11 +32,8 @@ def _writer(edit: Edit, difference: Difference) -> str:
         return NORTHD
     key = (nb.LogicalRouterStaticRoute, edit.member) if edit.column == "static_routes" else edit.key
     route = difference.older.get(key) or difference.newer.get(key)
-    return (
-        INTERCONNECTION
-        if isinstance(route, nb.LogicalRouterStaticRoute) and RouteIds.ic_learned_route in route.external_ids
-        else ""
-    )
+    is_learned = isinstance(route, nb.LogicalRouterStaticRoute) and RouteIds.ic_learned_route in route.external_ids
+    return INTERCONNECTION if is_learned else ""
 
 
 def trigger_of(timeline: Timeline, position: int, suspects: Suspects) -> Cause | None:
@@ -44,7 +41,7 @@ def trigger_of(timeline: Timeline, position: int, suspects: Suspects) -> Cause |
 
     One with a comment is preferred, because daemons write none.
     """
-    found = []
+    without_comment = None
     for earlier in reversed(range(position)):
         commit = timeline.commits[earlier]
         if timeline.commits[position].date_ms - commit.date_ms > REACTION_MS:
@@ -53,6 +50,9 @@ def trigger_of(timeline: Timeline, position: int, suspects: Suspects) -> Cause |
         newer = timeline.rows(earlier + 1)
         edits = list(filter(suspects.has, edits_between(older, newer))) if suspects.has_commit(commit) else []
         cause = Cause(commit, Difference(older, newer, edits, is_smallest=False))
-        if edits and not daemon_of(cause):
-            found.append((bool(commit.comment) and commit.comment not in (NORTHD, INTERCONNECTION), earlier, cause))
-    return max(found)[2] if found else None
+        if not edits or daemon_of(cause):
+            continue
+        if commit.comment not in ("", NORTHD, INTERCONNECTION):
+            return cause
+        without_comment = without_comment or cause
+    return without_comment

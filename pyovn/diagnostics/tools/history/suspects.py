@@ -10,6 +10,7 @@ from pyovn.diagnostics.model.network.balancers import without_port
 from pyovn.diagnostics.tools.history.edits import Edit, edits_of
 from pyovn.diagnostics.tools.history.rows import Key, Rows, name_of, parents, references
 from pyovn.diagnostics.tools.history.timeline import Timeline
+from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import Table
 from pyovn.ovsdb.storage.undo import PastCommit
 from pyovn.schemas import nb
@@ -23,16 +24,24 @@ class Suspects:
 
     def __init__(self, timeline: Timeline, words: Collection[str], answer: Answer | None) -> None:
         """`words` are the endpoints as the user has named them, and `answer` is the present one."""
+        self._names = set(words)
+        self._addresses = set(words)
+        uuids = set[str]()
         hops = (*answer.way, *answer.back) if answer else ()
-        self._names = {*words, *(name for hop in hops for name in (hop.name, hop.inport, hop.outport))} - {""}
+        for hop in hops:
+            self._names.update((hop.name, hop.inport, hop.outport))
+            uuids.add(hop.uuid)
+        self._names.discard("")
         if answer and answer.row:
             self._names.add(answer.row.name)
-        self._addresses = set(words)
-        uuids = {*(hop.uuid for hop in hops), answer.row.uuid if answer and answer.row else ""}
+            uuids.add(answer.row.uuid)
+
         rows = _last_versions(timeline)
-        self._keys = {
-            key for key, row in rows.items() if key[1] in uuids or key[0] is nb.NBGlobal or self._is_named(row)
-        }
+        self._keys = set[Key]()
+        """The suspect rows."""
+        for (table, uuid), row in rows.items():
+            if uuid in uuids or table is nb.NBGlobal or self._is_named(row):
+                self._keys.add((table, uuid))
         ports = {uuid for table, uuid in self._keys if table is nb.LogicalSwitchPort}
         for uuid in ports:
             self._addresses.update(_addresses(rows[nb.LogicalSwitchPort, uuid]))
@@ -44,15 +53,15 @@ class Suspects:
         self._links = {uuid for (table, uuid), row in rows.items() if table is nb.LogicalSwitchPort and not _is_vm(row)}
 
     def _is_named(self, row: Table) -> bool:
-        if isinstance(row, nb.LogicalSwitchPort) and not self._names.isdisjoint(
-            (*_addresses(row), *row.external_ids.values())
-        ):
-            return True
+        """Whether the question or its path has one of a row's names or addresses."""
         if isinstance(row, nb.NAT):
             return row.external_ip in self._names
-        if isinstance(row, nb.LoadBalancer) and not self._names.isdisjoint(map(without_port, row.vips)):
-            return True
-        return name_of(row) in self._names
+        names = [name_of(row)]
+        if isinstance(row, nb.LogicalSwitchPort):
+            names += [*_addresses(row), *row.external_ids.values()]
+        elif isinstance(row, nb.LoadBalancer):
+            names += map(without_port, row.vips)
+        return not self._names.isdisjoint(names)
 
     def _add_linked(self, rows: Rows) -> None:
         """Add the routers of the suspect switches, and then the switches of the suspect routers.
@@ -84,13 +93,14 @@ class Suspects:
                         waiting.append(key)
 
     def has(self, edit: Edit) -> bool:
-        table = edit.key[0]
+        """Whether an edit changes a suspect row, or a reference to one. In a large set, only its member counts."""
+        table, _ = edit.key
         if table is nb.AddressSet:
             return edit.member is None or edit.member in self._addresses
         if table in (nb.PortGroup, nb.LogicalSwitch) and edit.column == "ports":
-            return (nb.LogicalSwitchPort, edit.member) in self._keys or (
-                edit.key in self._keys and edit.member in self._links
-            )
+            is_suspect_port = (nb.LogicalSwitchPort, edit.member) in self._keys
+            is_link_of_suspect = edit.key in self._keys and edit.member in self._links
+            return is_suspect_port or is_link_of_suspect
         reference = references(table).get(edit.column)
         if reference and (reference.target, edit.member) in self._keys:
             return True
@@ -100,16 +110,16 @@ class Suspects:
         """The positions of the latest suspect commits, back to the one that has created a VM of the path."""
         positions: list[int] = []
         for position in reversed(range(len(commits))):
-            created = (
-                change
-                for change in commits[position].changes
-                if change.old is None and change.new and _is_vm(change.new)
-            )
-            if len(positions) == limit or any((change.table, change.uuid) in self._keys for change in created):
+            if len(positions) == limit or any(map(self._creates_suspect_vm, commits[position].changes)):
                 break
             if self.has_commit(commits[position]):
                 positions.append(position)
         return positions
+
+    def _creates_suspect_vm(self, change: Change) -> bool:
+        if change.old is not None or change.new is None:
+            return False
+        return _is_vm(change.new) and (change.table, change.uuid) in self._keys
 
     def has_commit(self, commit: PastCommit) -> bool:
         return any(self.has(edit) for change in commit.changes for edit in edits_of(change))

@@ -1,4 +1,8 @@
-"""Compiles any state of the northbound database on one pair of copies, and asks a question in it."""
+"""Compiles any state of the northbound database on one pair of copies, and asks a question in it.
+
+The copies have no hosts, so `Trial` also makes the changes that hosts would have made. For example, web1's port is
+deleted in one state and exists in the next. Its new binding has no host, and is given the one that web1 has now.
+"""
 
 from __future__ import annotations
 
@@ -64,8 +68,15 @@ def unless_same_path(outcome: Outcome, present: Outcome) -> Outcome:
     """
     if outcome.answer is None or present.answer is None or outcome.grade < Grade.PARTLY:
         return outcome._replace(grade=min(outcome.grade, Grade.UNCONFIRMED))
-    old, new = ((each.way, each.back, each.depends) for each in (outcome.answer, present.answer))
-    return outcome._replace(grade=Grade.UNCONFIRMED if old == new else Grade.YES)
+    old = outcome.answer
+    new = present.answer
+    is_same_path = (old.way, old.back, old.depends) == (new.way, new.back, new.depends)
+    return outcome._replace(grade=Grade.UNCONFIRMED if is_same_path else Grade.YES)
+
+
+def _bind(port: sb.PortBinding, chassis: str | None) -> Update:
+    """The update with which a host claims a port, or with None releases it."""
+    return Update(sb.PortBinding, by_uuid(port.uuid), {"chassis": chassis, "up": chassis is not None})
 
 
 def _conditions(port: sb.PortBinding) -> tuple[object, ...]:
@@ -94,7 +105,8 @@ class Trial:
         self._rows = rows
         self._ask = ask
         self._holders = holders
-        self._bound = {row.logical_port: row for row in preview.stores[1].rows(sb.PortBinding).values() if row.chassis}
+        self._northbound, self._southbound = preview.stores
+        self._bound = {row.logical_port: row for row in self._southbound.rows(sb.PortBinding).values() if row.chassis}
         self._renamed = renamed
         self._refused = self._refused_ports()
         self._preferred = {name: host for name, (_, host) in self._gateways().items()}
@@ -113,10 +125,10 @@ class Trial:
         state is invalid.
         """
         preview = self.preview
-        database = self.preview.stores[0].database
+        database = self._northbound.database
         changes = list(changes_between(self._rows, rows))
         # ovn-northd inserts an NB_Global row into a database that has none.
-        own = [row for row in preview.stores[0].rows(nb.NBGlobal).values() if (nb.NBGlobal, row.uuid) not in self._rows]
+        own = [row for row in self._northbound.rows(nb.NBGlobal).values() if (nb.NBGlobal, row.uuid) not in self._rows]
         changes += (Change(nb.NBGlobal, row.uuid, row, None) for row in own)
         preview.northbound = []
         preview.southbound = []
@@ -131,31 +143,30 @@ class Trial:
             *self._moved_gateways(),
             *self._logged_sessions(),
         ]:
-            preview.stores[1].transact(updates)
+            self._southbound.transact(updates)
             preview.transact([])
 
     def _lost_bindings(self) -> list[Update]:
         """Bind the ports again that were missing in another state, as their hosts would."""
         updates = []
         for name, was in self._bound.items():
-            for row in self.preview.stores[1].find(sb.PortBinding, "logical_port", name):
+            for row in self._southbound.find(sb.PortBinding, "logical_port", name):
                 if row.chassis is None and row.type not in GATEWAYS:
                     updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": was.chassis, "up": was.up}))
         for name, holder in self._holders.items():
-            for row in self.preview.stores[1].find(sb.PortBinding, "logical_port", name):
+            for row in self._southbound.find(sb.PortBinding, "logical_port", name):
                 if row.virtual_parent is None:
                     updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"virtual_parent": holder}))
         return updates
 
     def _refused_ports(self) -> dict[str, tuple[sb.PortBinding, sb.Chassis]]:
         """The unbound ports whose host is known, because it reports their interface, or has their parent."""
-        southbound = self.preview.stores[1]
-        hosts: dict[str | None, sb.Chassis] = {row.uuid: row for row in southbound.rows(sb.Chassis).values()}
+        hosts: dict[str | None, sb.Chassis] = {row.uuid: row for row in self._southbound.rows(sb.Chassis).values()}
         places: dict[str, str | None] = {}
-        for host in southbound.rows(sb.ChassisPrivate).values():
+        for host in self._southbound.rows(sb.ChassisPrivate).values():
             places |= dict.fromkeys(unbound_ports(host.external_ids), host.chassis)
         found = {}
-        for row in southbound.rows(sb.PortBinding).values():
+        for row in self._southbound.rows(sb.PortBinding).values():
             parent = self._bound.get(row.parent_port or "")
             place = parent.chassis if parent else places.get(row.logical_port)
             if not row.chassis and place in hosts:
@@ -168,44 +179,38 @@ class Trial:
         """
         updates = []
         for name, (now, host) in self._refused.items():
-            for row in self.preview.stores[1].find(sb.PortBinding, "logical_port", name):
+            for row in self._southbound.find(sb.PortBinding, "logical_port", name):
                 wanted = listed(PortOptions.requested_chassis(row.options))
                 is_allowed = not wanted or host.name in wanted or host.hostname in wanted
                 chassis = host.uuid if is_allowed and _conditions(row) != _conditions(now) else None
                 if chassis != row.chassis:
-                    updates.append(
-                        Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": chassis, "up": chassis is not None})
-                    )
+                    updates.append(_bind(row, chassis))
         return updates
 
     def _former_bindings(self) -> list[Update]:
         """Bind the ports that have their former names to the hosts that they request, or else to any host with a VM."""
-        southbound = self.preview.stores[1]
         updates = []
         usual = min((row.chassis for row in self._bound.values() if row.chassis and not row.type), default=None)
         for name in self._renamed:
-            for row in southbound.find(sb.PortBinding, "logical_port", name):
+            for row in self._southbound.find(sb.PortBinding, "logical_port", name):
                 if not row.type and row.chassis is None and (chassis := row.requested_chassis or usual):
-                    updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": chassis, "up": True}))
+                    updates.append(_bind(row, chassis))
         return updates
 
     def _gateways(self) -> dict[str, tuple[sb.PortBinding, str | None]]:
         """Each port of a gateway by name, with the registered chassis that has the highest priority for it."""
-        southbound = self.preview.stores[1]
         found = dict[str, tuple[sb.PortBinding, str | None]]()
-        groups = southbound.rows(sb.HAChassisGroup)
-        members = southbound.rows(sb.HAChassis)
-        hosts = {row.name: row.uuid for row in southbound.rows(sb.Chassis).values()}
-        for row in southbound.rows(sb.PortBinding).values():
+        groups = self._southbound.rows(sb.HAChassisGroup)
+        members = self._southbound.rows(sb.HAChassis)
+        hosts = {row.name: row.uuid for row in self._southbound.rows(sb.Chassis).values()}
+        for row in self._southbound.rows(sb.PortBinding).values():
             if row.type == "l3gateway":
                 found[row.logical_port] = row, hosts.get(PortOptions.l3gateway_chassis(row.options))
             elif row.type == "chassisredirect":
                 group = groups.get(row.ha_chassis_group) if row.ha_chassis_group else None
                 registered = [members[uuid] for uuid in group.ha_chassis if members[uuid].chassis] if group else []
-                found[row.logical_port] = (
-                    row,
-                    max(registered, key=lambda each: each.priority).chassis if registered else None,
-                )
+                first = max(registered, key=lambda each: each.priority, default=None)
+                found[row.logical_port] = row, first.chassis if first else None
         return found
 
     def _moved_gateways(self) -> list[Update]:
@@ -218,16 +223,16 @@ class Trial:
             if host == self._preferred.get(name):
                 host = self._bound[name].chassis if name in self._bound else None
             if host != row.chassis:
-                updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": host, "up": host is not None}))
+                updates.append(_bind(row, host))
         return updates
 
     def _logged_sessions(self) -> list[Update]:
         """Give the BFD sessions the status that the northbound database had in this state."""
         updates = []
-        for session in self.preview.stores[0].rows(nb.BFD).values():
+        for session in self._northbound.rows(nb.BFD).values():
             logged = self._rows.get((nb.BFD, session.uuid))
             status = logged.status if isinstance(logged, nb.BFD) else None
-            for row in self.preview.stores[1].find(sb.BFD, "logical_port", session.logical_port):
+            for row in self._southbound.find(sb.BFD, "logical_port", session.logical_port):
                 if status and row.dst_ip == session.dst_ip and row.status != status:
                     updates.append(Update(sb.BFD, by_uuid(row.uuid), {"status": status}))
         return updates

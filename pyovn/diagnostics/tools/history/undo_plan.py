@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING
 
 from pyovn.core.printable import printable
 from pyovn.diagnostics.model.database.row_changes import change_title, row_title
@@ -20,9 +19,6 @@ from pyovn.ovsdb.storage.undo import (
     guarded_operations,
     reverted,
 )
-
-if TYPE_CHECKING:
-    pass
 
 NAME = "pyovn undo"
 MAX_SUMMARY = 110
@@ -67,10 +63,8 @@ def summary(commit: PastCommit) -> str:
     """Describe a commit in one line: its id, local time, and its comment (the command line) or else its rows."""
     text = printable(commit.comment.replace("\n", "; ")) or ", ".join(map(change_title, commit.changes[:MAX_SUMMARY]))
     shortened = text if len(text) <= MAX_SUMMARY else f"{text[:MAX_SUMMARY]}…"
-    return (
-        f"{commit.name}  {datetime.fromtimestamp(commit.date_ms / 1000, UTC).astimezone():%Y-%m-%d %H:%M:%S}  "
-        f"{shortened}"
-    )
+    local_time = datetime.fromtimestamp(commit.date_ms / 1000, UTC).astimezone()
+    return f"{commit.name}  {local_time:%Y-%m-%d %H:%M:%S}  {shortened}"
 
 
 def plan(
@@ -104,7 +98,8 @@ def _identifiers(row: Table | None) -> set[str]:
     if row is None or row.__table__ not in (*NAMED, "Logical_Switch_Port"):
         return set()
     if row.__table__ in NAMED:
-        return {f"name {name}" for name in [getattr(row, "name", "")] if name}
+        name = getattr(row, "name", "")
+        return {f"name {name}"} if name else set()
     words = " ".join([*getattr(row, "addresses", ()), getattr(row, "dynamic_addresses", None) or ""]).lower().split()
     return {f"address {word}" for word in words if ":" in word or "." in word}
 
@@ -114,16 +109,22 @@ def _reused_identifiers(copy: Database, changes: Sequence[Change], chosen: Seque
     restored = {change.uuid for commit in chosen for change in commit.changes}
     for change in changes:
         regained = _identifiers(change.new) - _identifiers(change.old)
+        if not regained:
+            continue
         rows = copy.tables[change.table.__table__].rows
-        candidates: Iterable[str] = rows if regained else ()
-        if regained and change.table.__table__ not in NAMED:
-            ports = (getattr(switch, "ports", ()) for switch in copy.tables["Logical_Switch"].rows.values())
-            candidates = next((some for some in ports if change.uuid in some), ())
-        for other in (rows[uuid] for uuid in candidates if uuid not in restored):
-            yield from (
-                f"{row_title(other)} ({other.uuid[:8]}) has the {each}"
-                for each in sorted(regained & _identifiers(other))
-            )
+        rivals = rows if change.table.__table__ in NAMED else _ports_of_same_switch(copy, change.uuid)
+        for uuid in rivals:
+            if uuid not in restored:
+                for identifier in sorted(regained & _identifiers(rows[uuid])):
+                    yield f"{row_title(rows[uuid])} ({uuid[:8]}) has the {identifier}"
+
+
+def _ports_of_same_switch(copy: Database, port: str) -> Iterable[str]:
+    for switch in copy.tables["Logical_Switch"].rows.values():
+        ports: Sequence[str] = getattr(switch, "ports", ())
+        if port in ports:
+            return ports
+    return ()
 
 
 def _refusal(conflict: UndoConflict, commits: Sequence[PastCommit], chosen: Sequence[PastCommit]) -> UndoRefused:
@@ -137,10 +138,8 @@ def _refusal(conflict: UndoConflict, commits: Sequence[PastCommit], chosen: Sequ
 
     later = commits[commits.index(conflict.commit) + 1 :]
     others = [commit for commit in later if commit not in chosen and any(map(is_in_the_way, commit.changes))]
-    fact = (
-        f"{f'{conflict.column} of ' if conflict.column else ''}{row_title(row)} has changed since "
-        f"{conflict.commit.name}"
-    )
+    subject = f"{conflict.column} of {row_title(row)}" if conflict.column else row_title(row)
+    fact = f"{subject} has changed since {conflict.commit.name}"
     if not others:
         return UndoRefused(fact)
     together = " ".join(commit.name for commit in (*chosen, *others))

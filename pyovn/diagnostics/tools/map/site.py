@@ -7,10 +7,10 @@ from typing import Protocol
 
 from pyovn.core.machine import NEVER
 from pyovn.diagnostics.tools.map.files import FILES
+from pyovn.diagnostics.tools.map.view import refusal
 from pyovn.diagnostics.tools.web.http import Request, Response
 from pyovn.diagnostics.tools.web.prometheus import CONTENT_TYPE
 from pyovn.diagnostics.tools.web.server import FIELDS, NOT_FOUND, Server
-from pyovn.diagnostics.tools.map.view import refusal
 
 JSON = "application/json"
 SVG = "image/svg+xml"

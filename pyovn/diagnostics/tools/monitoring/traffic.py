@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from pyovn.diagnostics.tools.web.prometheus import Metric
 from pyovn.diagnostics.tools.traffic.series import Count, Entry, Kind, Labels
+from pyovn.diagnostics.tools.web.prometheus import Metric
 
 MAX_SERIES = 20_000
 

@@ -62,9 +62,8 @@ def reply(db: Engine, flows: dict[int, str], question: DescribeRequest, external
     directory = Directory(db)
     unknown = [name for name in question.names if not directory.knows(name)]
     passed = cache(partial(_passed, db, flows, external_ids, directory))
-    return json.encode(
-        DescribeReply([_describe(db, directory, packet, passed(packet.trail)) for packet in question.packets], unknown)
-    ).decode()
+    described = [_describe(db, directory, packet, passed(packet.trail)) for packet in question.packets]
+    return json.encode(DescribeReply(described, unknown)).decode()
 
 
 def _passed(
@@ -82,9 +81,11 @@ def _passed(
     from pyovn.controller.lflow.names import is_switch
 
     steps: list[TraceStep] = []
-    for _, cookie, key in (each for each in trail if each[1] and _is_logical(each[0])):
+    for table, cookie, datapath_key in trail:
+        if not cookie or not _is_logical(table):
+            continue
         flow = db.get(sb.LogicalFlow, flows.get(cookie, ""))
-        datapath = directory.datapath(key)
+        datapath = directory.datapath(datapath_key)
         if flow is None or datapath is None:
             steps.clear()
         else:
@@ -108,7 +109,9 @@ def _derived_ids(db: Engine, flow: sb.LogicalFlow, *, is_router: bool) -> dict[s
 
 
 def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequence[TraceStep]) -> Described | None:
-    near = directory.datapath(next((key for _, _, key in packet.trail[::-1] if key), 0))
+    """A packet's ends and the cause of its fate; None if it is not worth reporting. `passed` has its logical flows."""
+    last_datapath_key = next((key for _, _, key in reversed(packet.trail) if key), 0)
+    near = directory.datapath(last_datapath_key)
     # ovn-controller answers the other packets that it gets, or buffers them until their next hop is resolved.
     if packet.fate == "to-controller" and not (passed and is_refusal(passed[-1].flow.actions)):
         return None
@@ -169,7 +172,10 @@ def by_table(packet: Sampled) -> Explanation:
 def is_chatter(packet: Sampled) -> bool:
     """Whether drops of such packets are normal: broadcasts, multicasts, ARP and neighbor discovery."""
     is_discovery = packet.eth_type == ETH_IPV6 and packet.protocol == ICMPV6 and packet.src_port in _NEIGHBOR_DISCOVERY
-    return is_discovery or packet.eth_type not in (ETH_IPV4, ETH_IPV6) or bool(int(packet.eth_dst[:2], 16) & 1)
+    if is_discovery or packet.eth_type not in (ETH_IPV4, ETH_IPV6):
+        return True
+    # The first byte of a multicast or broadcast MAC address is odd.
+    return int(packet.eth_dst[:2], 16) % 2 == 1
 
 
 def _answers_too_big(last: TraceStep) -> bool:

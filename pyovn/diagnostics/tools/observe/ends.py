@@ -5,18 +5,22 @@ Tenants may share addresses, so the search starts near the packet and covers onl
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import cache
+from typing import Any, TypeVar
 
 from pyovn.diagnostics.model.clouds.known import aliases, display_name
 from pyovn.diagnostics.model.endpoints.names import machine_names, name_in_dns, names_by_address
 from pyovn.diagnostics.tools.observe.event import End
+from pyovn.ovsdb.row import Table
 from pyovn.packet.address import format_mac
 from pyovn.packet.address_list import parse_address_lists
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import DatapathIds, PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
+
+T = TypeVar("T", bound=Table)
 
 
 def name_of(datapath: sb.DatapathBinding) -> str:
@@ -39,22 +43,26 @@ class Directory:
         self._dns_names = cache(self._dns_names_in)
         self._groups = cache(self._groups_of)
 
+    def _find(self, table: type[T], column: str, value: Any) -> Iterator[T]:
+        return self._rows(table, self._db.find(table, column, value))
+
+    def _every(self, table: type[T]) -> Iterator[T]:
+        return self._rows(table, self._db.every(table))
+
+    def _rows(self, table: type[T], uuids: Iterable[str]) -> Iterator[T]:
+        return filter(None, (self._db.get(table, uuid) for uuid in uuids))
+
     def datapath(self, key: int) -> sb.DatapathBinding | None:
         """The switch or router with a tunnel key."""
-        return next(
-            (self._db.get(sb.DatapathBinding, ref) for ref in self._db.find(sb.DatapathBinding, "tunnel_key", key)),
-            None,
-        )
+        return next(self._find(sb.DatapathBinding, "tunnel_key", key), None)
 
     def port(self, name: str) -> sb.PortBinding | None:
-        return next(
-            (self._db.get(sb.PortBinding, ref) for ref in self._db.find(sb.PortBinding, "logical_port", name)), None
-        )
+        return next(self._find(sb.PortBinding, "logical_port", name), None)
 
     def behind(self, interface: str) -> sb.PortBinding | None:
         """The logical port of an interface. None if it has none, or if nested containers share the interface."""
-        rows = (self._db.get(vswitch.Interface, ref) for ref in self._db.find(vswitch.Interface, "name", interface))
-        name = next((InterfaceIds.iface_id(row.external_ids) for row in rows if row is not None), None)
+        row = next(self._find(vswitch.Interface, "name", interface), None)
+        name = InterfaceIds.iface_id(row.external_ids) if row else ""
         return self.port(name) if name and not self._db.find(sb.PortBinding, "parent_port", name) else None
 
     def owner(self, address: str, near: sb.DatapathBinding | None) -> sb.PortBinding | None:
@@ -85,42 +93,26 @@ class Directory:
 
     def knows(self, name: str) -> bool:
         """Whether a port, VM, switch or port group has this name, with or without `switch:` or `@`."""
-        datapaths = (
-            row for ref in self._db.every(sb.DatapathBinding) if (row := self._db.get(sb.DatapathBinding, ref))
-        )
-        switches = (each for row in datapaths for each in _switch_names(row))
-        groups = map(self._group_name, self._db.every(sb.PortGroup))
-        machines = (
-            own
-            for ref in self._db.every(sb.PortBinding)
-            if (port := self._db.get(sb.PortBinding, ref))
-            for own in self._names_of(port)
-        )
         return (
             self.port(name) is not None
-            or name.removeprefix("switch:") in switches
-            or name.removeprefix("@") in groups
-            or name in machines
+            or any(name.removeprefix("switch:") in _switch_names(row) for row in self._every(sb.DatapathBinding))
+            or name.removeprefix("@") in map(self._group_name, self._db.every(sb.PortGroup))
+            or any(name in self._names_of(port) for port in self._every(sb.PortBinding))
         )
 
     def _addresses_in(self, datapath: str) -> tuple[dict[str, sb.PortBinding], set[str]]:
         """A datapath's ports, keyed by addresses, and the datapaths that it is connected to."""
-        ports = [
-            row
-            for ref in self._db.find(sb.PortBinding, "datapath", datapath)
-            if (row := self._db.get(sb.PortBinding, ref))
-        ]
+        ports = list(self._find(sb.PortBinding, "datapath", datapath))
         peers = (self.port(name) for port in ports if (name := PortOptions.peer(port.options)))
-        machines_last = sorted(ports, key=lambda port: not port.type)
-        owners = {
-            address: port for port in machines_last if port.type != "chassisredirect" for address in _addresses_of(port)
-        }
+        owners: dict[str, sb.PortBinding] = {}
+        # VMs come last, so they replace other ports with the same address.
+        for port in sorted(ports, key=lambda port: not port.type):
+            if port.type != "chassisredirect":
+                owners |= dict.fromkeys(_addresses_of(port), port)
         return owners, {peer.datapath for peer in peers if peer is not None and peer.datapath}
 
     def _dns_names_in(self, datapath: str) -> dict[str, str]:
-        return names_by_address(
-            row for ref in self._db.find(sb.DNS, "datapaths", datapath) if (row := self._db.get(sb.DNS, ref))
-        )
+        return names_by_address(self._find(sb.DNS, "datapaths", datapath))
 
     def _names_of(self, port: sb.PortBinding) -> tuple[str, ...]:
         """The names of a port's VM, the most readable first."""

@@ -205,11 +205,8 @@ def _requirement(after: Store, network: ReadNetwork, change: Change, key: str) -
     if (need == _UNEXAMINED and table != PORT) or _keeps_vms_connected(after, network, change, key):
         return need, set()
     if isinstance(row, nb.DHCPOptions):
-        return need, {
-            port.name
-            for port in after.rows(nb.LogicalSwitchPort).values()
-            if row.uuid in (port.dhcpv4_options, port.dhcpv6_options)
-        }
+        ports = after.rows(nb.LogicalSwitchPort).values()
+        return need, {port.name for port in ports if row.uuid in (port.dhcpv4_options, port.dhcpv6_options)}
     return need, {row.name} if isinstance(row, nb.LogicalSwitchPort | nb.LogicalRouterPort) else set()
 
 
@@ -226,9 +223,8 @@ def _changed(change: Change) -> Iterator[tuple[str, Any, Any]]:
         old = getattr(change.old, column) if change.old else defaults_of(change.table)[column]
         new = getattr(change.new, column)
         if column in ("options", "other_config"):
-            yield from (
-                (f"{column}:{key}", old.get(key), new.get(key)) for key in {key for key, _ in old.items() ^ new.items()}
-            )
+            for key in {key for key, _ in old.items() ^ new.items()}:
+                yield f"{column}:{key}", old.get(key), new.get(key)
         elif old != new:
             yield column, old, new
 
@@ -309,14 +305,8 @@ def _with_same_key(after: Store, row: Any) -> list[Any]:
     """
     key = SwitchConfig.requested_tnl_key(row.other_config) if isinstance(row, nb.LogicalSwitch) else None
     switches = after.rows(nb.LogicalSwitch).values() if key else ()
-    return [
-        row,
-        *(
-            each
-            for each in switches
-            if each.uuid != row.uuid and SwitchConfig.requested_tnl_key(each.other_config) == key
-        ),
-    ]
+    rivals = [each for each in switches if SwitchConfig.requested_tnl_key(each.other_config) == key]
+    return [row, *(each for each in rivals if each.uuid != row.uuid)]
 
 
 def _ports_of_other_zones(network: ReadNetwork, datapaths: list[str]) -> set[str]:
@@ -374,9 +364,11 @@ def _of_tunnel_key(after: Store, change: Change) -> Iterator[Dependency]:
         return
     if isinstance(change.old, nb.LogicalSwitchPort) and requested(change.old.options) == key:
         return
-    beside = {
-        uuid for switch in after.rows(nb.LogicalSwitch).values() if row.uuid in switch.ports for uuid in switch.ports
-    } - {row.uuid}
+    beside = set[str]()
+    for switch in after.rows(nb.LogicalSwitch).values():
+        if row.uuid in switch.ports:
+            beside.update(switch.ports)
+    beside.discard(row.uuid)
     for other in after.rows(nb.LogicalSwitchPort).values():
         if other.uuid in beside and requested(other.options) == key:
             sentence = f"{other.name} must keep the tunnel key {key}, which both ports request"
@@ -387,28 +379,23 @@ def _of_way_out(after: Store, change: Change) -> Iterator[Dependency]:
     """The requirements that a changed route, routing policy or NAT rule places on routers outside OVN."""
     table = change.table.__table__
     row = change.new or change.old
+    is_deleted = change.new is None
     if set(changed_columns(change)) <= {"external_ids"}:
         return
-    if isinstance(row, nb.NAT) and change.new is None and row.type != "dnat":
-        yield Dependency(
-            table, _name(row), "", f"external routers must route {row.logical_ip} here, unless another rule applies"
-        )
+    if isinstance(row, nb.NAT) and is_deleted and row.type != "dnat":
+        sentence = f"external routers must route {row.logical_ip} here, unless another rule applies"
+        yield Dependency(table, _name(row), "", sentence)
     if not isinstance(row, nb.LogicalRouterStaticRoute | nb.LogicalRouterPolicy):
         return
     hops = {row.nexthop, *getattr(row, "nexthops", ())} - {None, "", "discard"}
-    own = (
-        {text.partition("/")[0] for port in after.rows(nb.LogicalRouterPort).values() for text in port.networks}
-        if hops
-        else set()
-    )
-    if hops and change.new is None:
-        yield Dependency(
-            table, _name(row), "", "the next hop of another route, if one applies, must forward its packets"
-        )
-    elif hops - own:
-        yield Dependency(
-            table,
-            _name(row),
-            "nexthop",
-            f"a next hop at {', '.join(sorted(map(str, hops - own)))} must exist and forward packets",
-        )
+    if not hops:
+        return
+    if is_deleted:
+        sentence = "the next hop of another route, if one applies, must forward its packets"
+        yield Dependency(table, _name(row), "", sentence)
+        return
+    router_ports = after.rows(nb.LogicalRouterPort).values()
+    router_addresses = {text.partition("/")[0] for port in router_ports for text in port.networks}
+    if other_hops := sorted(map(str, hops - router_addresses)):
+        sentence = f"a next hop at {', '.join(other_hops)} must exist and forward packets"
+        yield Dependency(table, _name(row), "nexthop", sentence)

@@ -1,4 +1,8 @@
-"""Decides whether a change of gateway chassis or of an HA chassis group moves ports to another host."""
+"""Decides whether a change of gateway chassis or of an HA chassis group moves ports to another host.
+
+For example, a gateway port has gw1 with the priority 20 and gw2 with 10, and gw1 has bound it. Adding gw3 with 5 moves
+nothing, and neither does removing gw2. Adding gw3 with 30 may move the port.
+"""
 
 from __future__ import annotations
 
@@ -29,11 +33,8 @@ def moved_ports(after: Store, network: ReadNetwork, change: Change, key: str) ->
     uuids = {port.uuid for port, _ in users}
     for router in after.rows(nb.LogicalRouter).values():
         if not uuids.isdisjoint(router.ports):
-            names |= {
-                ports[uuid].name
-                for uuid in router.ports
-                if RouterPortOptions.reside_on_redirect_chassis(ports[uuid].options)
-            }
+            siblings = [ports[uuid] for uuid in router.ports]
+            names |= {port.name for port in siblings if RouterPortOptions.reside_on_redirect_chassis(port.options)}
     return names
 
 
@@ -62,11 +63,9 @@ def _stays(network: ReadNetwork, name: str, members: list[Any], former: set[str]
     host = network.chassis(network.host_number(port.chassis)) if port else None
     active = {each.uuid for each in members if host and each.chassis_name == host.name}
     only_loses_standbys = bool(active) and uuids < former
-    return (
-        only_loses_standbys
-        or any(_outrank({each}, members) for each in active)
-        or (former < uuids and _outrank(former, members))
-    )
+    only_gains_standbys = former < uuids and _outrank(former, members)
+    is_on_best_host = any(_outrank({each}, members) for each in active)
+    return only_loses_standbys or only_gains_standbys or is_on_best_host
 
 
 def _outrank(uuids: set[str], members: list[Any]) -> bool:

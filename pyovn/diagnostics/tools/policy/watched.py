@@ -118,10 +118,14 @@ def watch_of(network: ReadNetwork, targets: EndSet, ipv6: bool) -> Watch:
     """The `Watch` that catches every packet of one family that reaches these endpoints."""
     ports = {port.name: port for end in targets for port in ports_of(network, end)}
     machines = [port for port in ports.values() if port.kind not in OUTWARD]
-    owned = dict.fromkeys(ports, NOTHING) | {port.name: addresses_of(network, port, ipv6=ipv6) for port in machines}
-    owned |= {port.name: owned[port.name] | _link_local(port) for port in machines if ipv6}
+    owned = dict.fromkeys(ports, NOTHING)
+    for port in machines:
+        owned[port.name] = addresses_of(network, port, ipv6=ipv6)
+        if ipv6:
+            owned[port.name] |= _link_local(port)
     named = [span_of(end, ipv6=ipv6) for end in targets]
     addresses = union([*named, *(own for own in owned.values() if own != ANY_ADDRESS[ipv6])])
+    # The next hops for which a router would use a target's MAC address.
     resolved = union([addresses, *owned.values(), *_by_mac(network, machines, ipv6=ipv6)])
     is_transit = (
         diverts(network)
@@ -129,10 +133,11 @@ def watch_of(network: ReadNetwork, targets: EndSet, ipv6: bool) -> Watch:
         or any("unknown" in port.addresses for port in machines)
     )
     near = _near(network, ports.values())
-    homes = near if all(end.port for end in targets) else None
-    destinations = (
-        ANY_ADDRESS[ipv6] if is_transit else leading_to(network, resolved, homes, ipv6=ipv6) | MULTICAST[ipv6]
-    )
+    if is_transit:
+        destinations = ANY_ADDRESS[ipv6]
+    else:
+        homes = near if all(end.port for end in targets) else None
+        destinations = leading_to(network, resolved, homes, ipv6=ipv6) | MULTICAST[ipv6]
     virtual = {*balanced(network), *external_addresses(network)}
     portless = {address for end in targets if end.port is None for address in end.addresses}
     translated = _parsed(portless & virtual, ipv6=ipv6)
@@ -149,10 +154,8 @@ def _by_mac(network: ReadNetwork, machines: list[LogicalPort], *, ipv6: bool) ->
     """Further IP addresses that routers resolve to one of the VMs' MAC addresses, or to a multicast address."""
     macs = {mac_in((entry,)) for port in machines for entry in port.addresses}
     for switch in {port.datapath for port in machines}:
-        yield subnets(
-            (own for port in network.ports(switch) for own in addresses_in(port.addresses) if own.mac in macs),
-            ipv6=ipv6,
-        )
+        listed = [own for port in network.ports(switch) for own in addresses_in(port.addresses)]
+        yield subnets((own for own in listed if own.mac in macs), ipv6=ipv6)
     if machines:
         bound = [(row.ip, parse_mac(row.mac) or 0) for row in network.southbound.where(sb.MACBinding)]
         bound += [(row.ip, parse_mac(row.mac) or 0) for row in network.southbound.where(sb.StaticMACBinding)]
@@ -170,16 +173,17 @@ def next_hops(network: ReadNetwork, ipv6: bool) -> RangeSet:
         *northbound.where(nb.LogicalRouterStaticRoute, columns="ip_prefix nexthop"),
         *network.southbound.where(sb.LearnedRoute),
     ]
-    if any((":" in row.ip_prefix) == ipv6 != (":" in row.nexthop) and parse_address(row.nexthop) for row in rows):
-        return ANY_ADDRESS[ipv6]
-    policies = northbound.where(nb.LogicalRouterPolicy, columns="nexthop nexthops")
-    hops = [
-        *(row.nexthop for row in rows),
-        *(hop for row in policies for hop in (*present(row.nexthop), *row.nexthops)),
-    ]
-    return _parsed(
-        [*hops, *(server for row in northbound.where(nb.DHCPRelay) for server in present(row.servers))], ipv6=ipv6
-    )
+    for route in rows:
+        is_of_family = (":" in route.ip_prefix) == ipv6
+        has_hop_of_other_family = (":" in route.nexthop) != ipv6
+        if is_of_family and has_hop_of_other_family and parse_address(route.nexthop):
+            return ANY_ADDRESS[ipv6]
+    hops = [route.nexthop for route in rows]
+    for policy in northbound.where(nb.LogicalRouterPolicy, columns="nexthop nexthops"):
+        hops += [*present(policy.nexthop), *policy.nexthops]
+    for relay in northbound.where(nb.DHCPRelay):
+        hops += present(relay.servers)
+    return _parsed(hops, ipv6=ipv6)
 
 
 def diverts(network: ReadNetwork) -> bool:
@@ -206,12 +210,11 @@ def _relays(network: ReadNetwork) -> frozenset[str]:
 @remembered
 def _translations(network: ReadNetwork, ipv6: bool) -> list[tuple[int, int]]:
     """The (original, translated) pairs of destination addresses of all DNAT rules and load balancer backends."""
-    texts = [
-        (row.external_ip, row.logical_ip) for row in network.northbound.among(nb.NAT, "type", ("dnat", "dnat_and_snat"))
-    ]
-    texts += [
-        (vip, without_port(each)) for vip, lists in balanced(network).items() for each in ",".join(lists).split(",")
-    ]
+    rules = network.northbound.among(nb.NAT, "type", ("dnat", "dnat_and_snat"))
+    texts = [(rule.external_ip, rule.logical_ip) for rule in rules]
+    for vip, backend_lists in balanced(network).items():
+        backends = ",".join(backend_lists).split(",")
+        texts += ((vip, without_port(backend)) for backend in backends)
     pairs = ((parse_address(outer), parse_address(inner)) for outer, inner in texts)
     return [(outer.ip, inner.ip) for outer, inner in pairs if outer and inner and outer.ipv6 == ipv6]
 
@@ -223,19 +226,14 @@ def leading_to(network: ReadNetwork, addresses: RangeSet, homes: frozenset[str] 
     left out.
     """
     while True:
-        pairs = (
-            (outer, inner)
-            for outer, inner in _translations(network, ipv6)
-            if addresses.has(inner) and not addresses.has(outer)
-        )
-        more = exactly(
-            outer
-            for outer, inner in pairs
-            if homes is None or not _ends_elsewhere(network, outer, inner, homes, ipv6=ipv6)
-        )
+        more = []
+        for outer, inner in _translations(network, ipv6):
+            is_new = addresses.has(inner) and not addresses.has(outer)
+            if is_new and (homes is None or not _ends_elsewhere(network, outer, inner, homes, ipv6=ipv6)):
+                more.append(outer)
         if not more:
             return addresses
-        addresses |= more
+        addresses |= exactly(more)
 
 
 def _ends_elsewhere(network: ReadNetwork, outer: int, inner: int, homes: frozenset[str], *, ipv6: bool) -> bool:
@@ -265,11 +263,8 @@ def _near(network: ReadNetwork, ports: Iterable[LogicalPort]) -> frozenset[str]:
     seen = set(switches)
     for switch in switches:
         joined = {peer.datapath for peer in network.peers(switch) if not network.datapath(peer.datapath).is_router}
-        joined |= {
-            other.datapath
-            for port in network.localnets(switch)
-            for other in ports_on_segment(network, network.segment(port))
-        }
+        for localnet in network.localnets(switch):
+            joined |= {other.datapath for other in ports_on_segment(network, network.segment(localnet))}
         joined |= {home.datapath for home in network.homes(switch).values()}
         switches += joined - seen
         seen |= joined
