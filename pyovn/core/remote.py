@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Literal, cast
 
-Scheme = Literal["unix", "tcp", "ssl", "punix", "ptcp", "pssl"]
+Scheme = Literal["unix", "tcp", "ssl", "punix", "ptcp", "pssl", "pfd"]
 
 OVSDB_PORT = 6640
 OPENFLOW_PORT = 6653
@@ -27,6 +27,8 @@ class Remote:
     file: str = ""
     host: str = ""
     port: int = 0
+    descriptor: int = -1
+    """For `pfd:`, the listening socket that the process has inherited."""
 
     @property
     def passive(self) -> bool:
@@ -50,6 +52,16 @@ def parse_remote(text: str, *, default_port: int = OVSDB_PORT) -> Remote:
     if not first:
         raise RemoteError(WORD_OF_UNKNOWN)
     return Remote(cast(Scheme, scheme), host=first, port=_port(second, default_port))
+
+
+def inherited_socket(text: str) -> Remote | None:
+    """Parse `pfd:NUMBER`; None for any other text.
+
+    `parse_remote` refuses this form, because only a command line may name a descriptor, and no database row.
+    """
+    scheme, _, number = text.partition(":")
+    is_number = number.isascii() and number.isdigit() and len(number) < 10
+    return Remote("pfd", descriptor=int(number)) if scheme == "pfd" and is_number else None
 
 
 def bracketed(host: str) -> str:
@@ -77,7 +89,7 @@ def with_port(text: str, default_port: int) -> str:
 
 def is_passive(text: str) -> bool:
     """Whether `text` is a remote to listen on."""
-    return text.startswith(("punix:", "ptcp:", "pssl:"))
+    return text.startswith(("punix:", "ptcp:", "pssl:", "pfd:"))
 
 
 def _split_brackets(text: str) -> tuple[str, str]:

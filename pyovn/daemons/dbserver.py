@@ -218,6 +218,8 @@ class DatabaseServer:
 
     def add_remote(self, spec: str, options: RemoteOptions = PLAIN) -> None:
         """Add a remote, or those in `db:DB,TABLE,COLUMN`; `RemoteSpecError` if it is invalid."""
+        if spec.startswith("pfd:") and spec not in self.endpoints.inherited:
+            raise RemoteSpecError("only the command line can name an inherited socket")
         check_spec(spec, self.databases(), self.server.awaited)
         self.endpoints.remotes[spec] = options
         self.endpoints.update()

@@ -9,9 +9,10 @@ import logging
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from dataclasses import replace as with_fields
+from functools import partial
 
 from pyovn.core.machine import NEVER
-from pyovn.core.remote import RemoteError, is_passive
+from pyovn.core.remote import Remote, RemoteError, is_passive
 from pyovn.core.transport import ByteStream, StreamListener, Transport
 from pyovn.daemons.link import Service, listen_on
 from pyovn.ovsdb.engine.database import Database
@@ -53,6 +54,8 @@ class Endpoints:
     def __init__(self, network: Transport, server: Server, databases: Callable[[], Mapping[str, Database]]) -> None:
         self.remotes: dict[str, RemoteOptions] = {}
         self.open: dict[str, Endpoint] = {}
+        self.inherited: dict[str, Remote] = {}
+        """The remotes of the command line that name an inherited socket."""
         self.service = Service(network, server)
         self.service.on_closed = self._session_closed
         self.service.is_answering = server.is_answering
@@ -164,11 +167,12 @@ class Endpoints:
         """Listen or connect; an immediate failure is retried later."""
         if endpoint.reconnect.run(now) is not Action.CONNECT:
             return
+        accept = partial(self._accept, endpoint)
         try:
-            if is_passive(endpoint.remote):
-                endpoint.listener = listen_on(
-                    self._network, endpoint.remote, lambda stream: self._accept(endpoint, stream)
-                )
+            if endpoint.remote in self.inherited:
+                endpoint.listener = self._network.listen(self.inherited[endpoint.remote], accept)
+            elif is_passive(endpoint.remote):
+                endpoint.listener = listen_on(self._network, endpoint.remote, accept)
             else:
                 self._adopt(endpoint, self.service.connect(endpoint.remote))
                 endpoint.reconnect.opened(now)

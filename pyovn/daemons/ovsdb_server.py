@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from pyovn.cli.options import Option
 from pyovn.core.management import REVOCATION_FILE
+from pyovn.core.remote import RemoteError, inherited_socket, parse_remote
 from pyovn.daemons.dbserver import DatabaseServer, exists
+from pyovn.daemons.endpoints import Endpoints
 from pyovn.daemons.expiry import ExpiryWatch
 from pyovn.daemons.ovsdb_server_commands import RestartState, ServerCommands, register
 from pyovn.daemons.process import DaemonProcess, ProgramError
@@ -17,7 +19,7 @@ OPTIONS = (
         "remote",
         "required",
         metavar="REMOTE",
-        help="serve clients at this remote, or at those in the column db:DATABASE,TABLE,COLUMN",
+        help="serve clients at this remote, such as pfd:FD, or at those in the column db:DATABASE,TABLE,COLUMN",
     ),
     Option("no-dbs", help="start without a database; databases can be added later"),
     Option(
@@ -46,6 +48,7 @@ OPTIONS = (
     Option("outgoing-certificate", "required", metavar="FILE", help="the same for --certificate"),
     Option("outgoing-ca-cert", "required", metavar="FILE", help="the same for --ca-cert"),
 )
+REMOTE_FORMS = "use punix:FILE, ptcp:PORT[:IP], pssl:PORT[:IP], unix:FILE, tcp:HOST:PORT, ssl:HOST:PORT or pfd:FD"
 
 
 def setup(process: DaemonProcess, memory: RestartState | None = None) -> DatabaseServer:
@@ -63,12 +66,34 @@ def setup(process: DaemonProcess, memory: RestartState | None = None) -> Databas
     register(process.commands, server_commands)
     process.commands.register(REVOCATION_FILE, lambda _: f"{process.network.tls.revocation_file}\n")
     process.loop.add(ExpiryWatch(process))
+    databases.endpoints.inherited = {
+        text: remote for text in process.options.all("remote") if (remote := inherited_socket(text))
+    }
     if server_commands.file:
         _read_file(process, server_commands)
+        _require_usable_remotes(databases.endpoints)
     elif not server_commands.recall():
         _read_command_line(process, server_commands)
+        _require_usable_remotes(databases.endpoints)
         server_commands.remember()
     return databases
+
+
+def _require_usable_remotes(endpoints: Endpoints) -> None:
+    """End the start if a remote can never work, because its clients would wait without an answer.
+
+    Other failures are retried: a port may become free, and an address may arrive. So are remotes from a database,
+    where only a running server can correct them.
+    """
+    for remote in endpoints.remotes:
+        if remote in endpoints.inherited:
+            if error := endpoints.open[remote].error:
+                raise ProgramError(f"cannot listen on {remote}: {error}")
+        elif not remote.startswith("db:"):
+            try:
+                parse_remote(remote)
+            except RemoteError:
+                raise ProgramError(f"{remote} is not a valid remote; {REMOTE_FORMS}") from None
 
 
 def _read_file(process: DaemonProcess, server_commands: ServerCommands) -> None:

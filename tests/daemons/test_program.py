@@ -6,6 +6,8 @@ import os
 import re
 import select
 import signal
+import socket
+import subprocess
 import sys
 import time
 from collections.abc import Iterator
@@ -14,9 +16,10 @@ from pathlib import Path
 import pytest
 
 from pyovn.cli.version import version_text
+from pyovn.daemons.ovsdb_server import REMOTE_FORMS
 from pyovn.runtime.process.daemonize import MIN_LIFE_S
 from pyovn.runtime.process.descriptors import pidfd_open
-from tests.runtime.processes import Place
+from tests.runtime.processes import Place, command
 from tests.waiting import PATIENCE_S, eventually
 
 
@@ -39,6 +42,28 @@ def test_detached_daemon_is_ready_when_its_parent_exits(place: Place) -> None:
         .splitlines()[0]
         .endswith(f"|opened log file {place.folder}/ovsdb-server.log")
     )
+
+
+@pytest.mark.parametrize("family", [socket.AF_UNIX, socket.AF_INET])
+def test_server_answers_on_an_inherited_socket_also_after_a_crash(place: Place, family: int) -> None:
+    with socket.socket(family) as listener:
+        listener.bind(str(place.folder / "db.sock") if family == socket.AF_UNIX else ("127.0.0.1", 0))
+        listener.listen()
+        address = listener.getsockname()
+        remote = f"pfd:{listener.fileno()}"
+        words = ["--no-dbs", f"--remote={remote}", "--detach", "--pidfile", "--monitor"]
+        subprocess.run([*command("ovsdb-server"), *words], env=place.env, pass_fds=[listener.fileno()], check=True)
+        place.started.append("ovsdb-server")
+    target = f"unix:{address}" if family == socket.AF_UNIX else f"tcp:127.0.0.1:{address[1]}"
+    assert place.run("ovsdb-client", "list-dbs", target).stdout == "_Server\n"
+
+    assert place.appctl("ovsdb-server/remove-remote", remote) == place.appctl("ovsdb-server/add-remote", remote) == ""
+    assert "only the command line" in place.appctl("ovsdb-server/add-remote", "pfd:1")
+    pid = int((place.folder / "ovsdb-server.pid").read_text())
+    watched = pidfd_open(pid)
+    os.kill(pid, signal.SIGSEGV)
+    wait_for_end(watched)
+    assert place.run("ovsdb-client", "list-dbs", target).stdout == "_Server\n"
 
 
 def test_second_instance_is_refused_by_the_pid_file(place: Place) -> None:
@@ -155,6 +180,16 @@ REFUSED = [
     (["nothing.db"], "I/O error: nothing.db: open failed (No such file or directory)"),
     (["--no-dbs", "--remote=db:x"], '"db:x": invalid syntax'),
     (["--no-dbs", "--remote=db:x,y,z"], '"db:x,y,z": no database named x'),
+    *(
+        (["--no-dbs", f"--remote={remote}"], f"{remote} is not a valid remote; {REMOTE_FORMS}")
+        for remote in ("pvsock:3", "ptcp:99999", "pfd:x", "db.sock")
+    ),
+    *(
+        (["--no-dbs", f"--remote=pfd:{number}"], f"cannot listen on pfd:{number}: Bad file descriptor")
+        # The server's own control socket has one of these numbers.
+        for number in range(3, 10)
+    ),
+    (["--no-dbs", "--remote=pfd:1"], "cannot listen on pfd:1: Socket operation on non-socket"),
     (["--no-dbs", "-vnope:info"], 'processing "nope:info": no destination, level, or module "nope"'),
     (["--no-dbs", "--user=nobody-of-that-name"], "user nobody-of-that-name not found, aborting."),
 ]

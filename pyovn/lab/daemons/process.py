@@ -102,6 +102,8 @@ class LabLoop:
 
     def listen(self, remote: Remote, accept: Callable[[ByteStream], object]) -> LabListener:
         """Listen on all of the host's addresses."""
+        if remote.scheme == "pfd":
+            raise RemoteError("Bad file descriptor")
         key = basename(remote.file) or remote.port
 
         def close() -> None:

@@ -426,7 +426,7 @@ class Listener:
         self._number = 0
         self._again_at = NEVER
         if sock is not None:
-            self.port = 0 if self._file else int(sock.getsockname()[1])
+            self.port = 0 if sock.family == socket.AF_UNIX else int(sock.getsockname()[1])
             loop.watch_read(sock.fileno(), self._on_readable)
         if loop.recorder is not None:
             self._number = loop.recorder.listening(self.port)
@@ -490,7 +490,7 @@ class Listener:
                 return
             sock.setblocking(False)
             self._count += 1
-            if self._file:
+            if sock.family == socket.AF_UNIX:
                 name = f"unix#{self._count}"
             else:
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -546,6 +546,8 @@ def listen(loop: Loop, remote: Remote, accept: Callable[[Stream], object], *, tl
     """Listen on `remote`; `RemoteError` if that fails."""
     if remote.file:
         name = f"punix:{remote.file}"
+    elif remote.scheme == "pfd":
+        name = f"pfd:{remote.descriptor}"
     elif remote.host:
         name = f"{remote.scheme}:{remote.port}:{remote.host}"
     else:
@@ -564,7 +566,25 @@ def listen(loop: Loop, remote: Remote, accept: Callable[[Stream], object], *, tl
     return listener
 
 
+def _inherited_socket(descriptor: int) -> socket.socket:
+    """A duplicate of a listening socket, which thus outlasts its listener."""
+    try:
+        # Python opens no inheritable descriptor, so this keeps the process's own sockets out of reach.
+        if not os.get_inheritable(descriptor):
+            raise OSError(errno.EBADF, os.strerror(errno.EBADF))
+        sock = socket.socket(fileno=os.dup(descriptor))
+    except OSError as error:
+        raise RemoteError(reason_of(error)) from None
+    if sock.type != socket.SOCK_STREAM or not sock.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
+        sock.close()
+        raise RemoteError("not a listening stream socket")
+    sock.setblocking(False)
+    return sock
+
+
 def _listening_socket(remote: Remote) -> socket.socket:
+    if remote.scheme == "pfd":
+        return _inherited_socket(remote.descriptor)
     if remote.scheme == "punix":
         sock = new_socket(socket.AF_UNIX)
         with closed_on_failure(sock):
