@@ -215,6 +215,26 @@ def test_a_whole_network_runs_as_another_user():
     assert found == {**servers, "ovn-controller": ("65534", 0x1000), "ovs-vswitchd": ("65534", 0x203400)}
 
 
+WITH_MONITOR = """
+mkdir -p $OVS_RUNDIR; chown nobody $OVS_RUNDIR
+ovsdb-server --no-dbs --user=nobody:nogroup --monitor --detach --pidfile
+pid() { cat $OVS_RUNDIR/ovsdb-server.pid; }
+rights() { echo "$1:" $(awk '/^(Uid|Gid|CapEff|CapAmb)/ { print $2 }' /proc/$2/status); }
+monitor=$(awk '/^PPid/ { print $2 }' /proc/$(pid)/status)
+first=$(pid); kill -SEGV $first
+until [ $(pid) != $first ] && ovs-appctl -t ovsdb-server version && grep -q monitor /proc/$monitor/comm; do
+    test -e /proc/$monitor; sleep 0.1
+done
+rights monitor $monitor; rights restarted $(pid)
+"""
+
+
+def test_monitor_drops_root_too_and_passes_the_capabilities_to_a_restarted_daemon():
+    output = on_private_machine(WITH_MONITOR)
+    assert f"monitor: 65534 65534 {0x400:016x} {0x400:016x}\n" in output
+    assert f"restarted: 65534 65534 {0x400:016x} {0:016x}\n" in output
+
+
 def test_change_of_the_switch_user_hands_over_its_lock_file():
     script = """
     ovs-ctl start; ovs-vsctl add-br br0

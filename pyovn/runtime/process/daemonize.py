@@ -15,7 +15,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from pyovn.runtime.process import monitor
-from pyovn.runtime.process.pidfile import check_free, make_pidfile
+from pyovn.runtime.process.pidfile import DaemonError, check_free, make_pidfile
 from pyovn.runtime.process.privileges import become, raise_open_files_limit
 from pyovn.runtime.process.restart_state import keep_files, lasting_file
 from pyovn.runtime.process.title import title
@@ -142,6 +142,13 @@ def _fork_monitored(daemon: Daemon, trace: int, crashes: int = 0) -> None:
     if daemon.startup_fd >= 0:
         os.close(daemon.startup_fd)
         _close_standard_streams()
+    if daemon.user:
+        try:
+            # The capabilities are for the daemon that the monitor may have to start.
+            become(daemon.user, daemon.capabilities, passes_on=True)
+        except DaemonError:
+            # The child fails in the same way, and reports it.
+            os._exit(_status_of(pid))
     keep_files()
     monitor.replace_process(title()[0], pid, f"{crashes} {started}")
 

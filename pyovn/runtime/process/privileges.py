@@ -20,6 +20,8 @@ CAP_NET_RAW = 13
 CAP_SYS_ADMIN = 21
 PR_SET_PDEATHSIG = 1
 PR_SET_KEEPCAPS = 8
+PR_CAP_AMBIENT = 47
+PR_CAP_AMBIENT_RAISE = 2
 LINUX_CAPABILITY_VERSION_3 = 0x20080522
 
 MAX_OPEN_FILES = 1 << 20
@@ -35,8 +37,11 @@ def ids_of(user: str) -> tuple[int, int]:
         raise DaemonError(f"user {user} not found, aborting.") from None
 
 
-def become(user: str, capabilities: Iterable[int] = ()) -> None:
-    """Change to user `USER[:GROUP]`. Of the process's current capabilities, only those in `capabilities` are kept."""
+def become(user: str, capabilities: Iterable[int] = (), *, passes_on: bool = False) -> None:
+    """Change to user `USER[:GROUP]`. Of the process's current capabilities, only those in `capabilities` are kept.
+
+    With `passes_on`, the programs that the process executes get them too.
+    """
     import ctypes
 
     def call(name: str, *arguments: object) -> None:
@@ -52,11 +57,17 @@ def become(user: str, capabilities: Iterable[int] = ()) -> None:
         call("capget", header, data)
         kept = struct.unpack_from("=I", data.raw, 4)[0] & sum(1 << number for number in set(capabilities))
         call("prctl", PR_SET_KEEPCAPS, *map(ctypes.c_ulong, (1, 0, 0, 0)))
-        os.setgroups([gid])
-        os.setgid(gid)
-        os.setuid(uid)
+        # A daemon that its monitor has restarted has already changed, and may not do so again.
+        if not uid or (os.getresuid(), os.getresgid()) != (3 * (uid,), 3 * (gid,)):
+            os.setgroups([gid])
+            os.setgid(gid)
+            os.setuid(uid)
         if uid:
-            call("capset", header, struct.pack("=6I", kept, kept, 0, 0, 0, 0))
+            passed_on = kept if passes_on else 0
+            call("capset", header, struct.pack("=6I", kept, kept, passed_on, 0, 0, 0))
+            for number in range(passed_on.bit_length()):
+                if passed_on >> number & 1:
+                    call("prctl", PR_CAP_AMBIENT, *map(ctypes.c_ulong, (PR_CAP_AMBIENT_RAISE, number, 0, 0)))
     except OSError as error:
         raise DaemonError(f"user {user}: {error.strerror}, aborting.") from None
     # Check that the new user can read Python and pyovn, because modules are still imported later.
