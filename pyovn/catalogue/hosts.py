@@ -14,6 +14,7 @@ from pyovn.core.listing import some_of
 from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig
+from pyovn.schemas.vswitch_settings import HostIds
 
 _NUMBER = re.compile(r"\d+")
 _HOSTNAME = re.compile(r"\w[\w.-]*")
@@ -71,6 +72,20 @@ def as_machines(titles: str, hosts: Iterable[Host]) -> str:
 def runs_controller(chassis: Host | sb.Chassis) -> bool:
     """Whether a chassis is a host of this availability zone, and no VTEP gateway."""
     return not ChassisConfig.is_remote(chassis.other_config) and not ChassisConfig.is_vtep(chassis.other_config)
+
+
+CANARY: dict[str, str] = {HostIds.ovn_trim_wmark_perc_lflow_cache: "unused by pyovn"}
+"""An entry that pyovn's ovn-controller writes to `Chassis.other_config`, and that each of upstream's overwrites."""
+
+
+def has_dead_canary(other_config: Mapping[str, str]) -> bool:
+    """Whether a controller from before OVN 23.06 has taken over from pyovn's. It leaves pyovn's keys in the row."""
+    return ChassisConfig.has_canary(other_config) and not CANARY.items() <= other_config.items()
+
+
+def runs_pyovn(chassis: Host | sb.Chassis) -> bool:
+    """Whether a host runs pyovn's ovn-controller, 26.3.8 or later."""
+    return ChassisConfig.is_pyovn(chassis.other_config) and not has_dead_canary(chassis.other_config)
 
 
 def hosts_of(rows: Iterable[sb.Chassis], encaps: Iterable[sb.Encap]) -> list[Host]:

@@ -13,7 +13,7 @@ from enum import Enum
 from typing import NamedTuple
 
 from pyovn.catalogue.fix import Fix, command
-from pyovn.catalogue.hosts import Host, runs_controller, title_of
+from pyovn.catalogue.hosts import Host, has_dead_canary, runs_controller, title_of
 from pyovn.core.listing import some_of
 from pyovn.core.printable import printable
 from pyovn.logical.version import INTERNAL_VERSION
@@ -37,7 +37,64 @@ class Release(NamedTuple):
 
 
 OWN_RELEASE = Release._make(map(int, INTERNAL_VERSION.split(".")[:2]))
-OLDEST_NORTHD = Release(24, 3)
+FILTERED_FLUSH = "3.3"
+"""The first release of Open vSwitch that flushes connections by their marks and labels."""
+
+
+class ReleaseRange(NamedTuple):
+    """The releases of an upstream program with which a part of pyovn has been tested."""
+
+    part: str
+    peer: str
+    oldest: str
+    newest: str
+    with_older: str = ""
+    """The known consequence of an older release."""
+
+    def problem_with(self, version: str) -> str:
+        """The sentence for a version that is outside the range or unknown; otherwise empty."""
+        tested = f"{self.part} is tested with {self.peer} {self.releases}"
+        if _first_two_numbers(f"{version}.") is None:
+            return f"{tested}, but the version here is unknown"
+        problem = f"{tested}, but not with {version}"
+        if is_older_version(version, self.oldest):
+            return f"{problem}; {self.with_older}" if self.with_older else problem
+        return problem if is_older_version(self.newest, version) else ""
+
+    @property
+    def releases(self) -> str:
+        return self.oldest if self.oldest == self.newest else f"{self.oldest} to {self.newest}"
+
+
+_OWN = str(OWN_RELEASE)
+CONTROLLER_NORTHD = ReleaseRange(
+    "pyovn's ovn-controller", "ovn-northd", "24.03", _OWN, "it logs a warning, and `pyovn doctor` reports a fault"
+)
+CONTROLLER_SWITCH = ReleaseRange(
+    "pyovn's ovn-controller",
+    "Open vSwitch",
+    FILTERED_FLUSH,
+    "3.7",
+    "the connections of a removed UDP backend, ECMP next hop or persistent ACL are not flushed",
+)
+CONVERTED_DATABASES = ReleaseRange("the conversion", "databases of OVN", "23.03", _OWN)
+REPLACED_OVN = ReleaseRange("`pyovn replace`", "installations of OVN", "23.03", _OWN)
+REPLACED_SWITCH = ReleaseRange("`pyovn replace`", "installations of Open vSwitch", "3.1", "3.7")
+TESTED = (
+    ReleaseRange("the diagnosis", "databases of OVN", "22.03", _OWN),
+    CONTROLLER_NORTHD,
+    CONTROLLER_SWITCH,
+    ReleaseRange("pyovn's ovn-northd", "ovn-controller", _OWN, _OWN, "it waits for hosts of 25.03 and earlier"),
+    ReleaseRange("pyovn's ovn-northd", "southbound schemas of OVN", _OWN, _OWN, "it waits for the conversion"),
+    ReleaseRange("pyovn's ovn-northd", "northbound schemas of OVN", "22.03", _OWN),
+    ReleaseRange("pyovn's ovn-ic", "interconnection schemas of OVN", _OWN, _OWN, "it logs that its rows are refused"),
+    REPLACED_OVN,
+    REPLACED_SWITCH,
+    CONVERTED_DATABASES,
+)
+"""The one table of tested releases. The checks of `pyovn replace` and the manual take their ranges from it."""
+
+OLDEST_NORTHD = Release._make(map(int, CONTROLLER_NORTHD.oldest.split(".")))
 """The oldest ovn-northd under which pyovn's ovn-controller works. Upstream also supports an upgrade from one long-term
 release to the next.
 """
@@ -46,6 +103,12 @@ release to the next.
 def _first_two_numbers(version: str) -> tuple[int, int] | None:
     found = _VERSION.match(version)
     return (int(found[1]), int(found[2])) if found else None
+
+
+def is_older_version(version: str, other: str) -> bool:
+    """Compare the first two numbers of two versions. A text that is no version is neither older nor newer."""
+    first, second = _first_two_numbers(f"{version}."), _first_two_numbers(f"{other}.")
+    return first is not None and second is not None and first < second
 
 
 def release_of(version: str) -> Release | None:
@@ -76,9 +139,7 @@ NORTHD_UPGRADE_FIX = command(
 
 def outdated_schema(version: str) -> str:
     """The sentence for a southbound schema that cannot hold the rows of pyovn's ovn-northd; otherwise empty."""
-    theirs = _first_two_numbers(version)
-    ours = _first_two_numbers(sb.VERSION)
-    if theirs is None or ours is None or theirs >= ours:
+    if not is_older_version(version, sb.VERSION):
         return ""
     return f"the southbound database has the schema {version}, but the logical flows of {OWN_RELEASE} need {sb.VERSION}"
 
@@ -97,11 +158,12 @@ def controller_age(chassis: Host | sb.Chassis) -> ControllerAge:
 
     The keys of most features say nothing: they depend on the switch, or were backported to older releases. But an
     ovn-controller copies each setting that it knows to the row, even one that is not set, and removes other keys.
+    Those before 23.06 keep other keys, but they overwrite pyovn's canary.
     """
     keys = chassis.other_config
     if not runs_controller(chassis) or HostIds.ovn_enable_lflow_cache not in keys:
         return ControllerAge.NONE
-    if HostIds.ovn_evpn_local_ip not in keys:
+    if HostIds.ovn_evpn_local_ip not in keys or has_dead_canary(keys):
         return ControllerAge.TOO_OLD
     # The releases after 26.03 no longer announce `port-up-notif`.
     if ChassisConfig.is_pyovn(keys) or ChassisConfig.port_up_notif not in keys:
@@ -156,9 +218,12 @@ def upgrade_in_copy(southbound: Store) -> list[Operation]:
     """
     if needs_current_controllers(northd_release(southbound.rows(sb.SBGlobal).values())):
         return []
-    newer_key = Mutation("other_config", "insert", {str(HostIds.ovn_evpn_local_ip): ""})
+    newer_keys = [
+        Mutation("other_config", "insert", {str(HostIds.ovn_evpn_local_ip): ""}),
+        Mutation("other_config", "delete", (str(ChassisConfig.has_canary),)),
+    ]
     old = (row for row in southbound.rows(sb.Chassis).values() if controller_age(row) is ControllerAge.TOO_OLD)
-    return [Mutate(sb.Chassis, by_uuid(row.uuid), [newer_key]) for row in old]
+    return [Mutate(sb.Chassis, by_uuid(row.uuid), newer_keys) for row in old]
 
 
 def needs_current_controllers(northd: Release | None) -> bool:

@@ -6,13 +6,12 @@ from __future__ import annotations
 
 from enum import Enum
 
-from pyovn.catalogue.hosts import Host, runs_controller
+from pyovn.catalogue.hosts import Host, runs_controller, runs_pyovn
 from pyovn.logical.expression import Compare
 from pyovn.logical.uses import match_uses, sets_in
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalIds, GlobalOptions
-from pyovn.schemas.sb_settings import ChassisConfig
 
 CONTROLLER = "ovn-controller"
 NORTHD = "ovn-northd"
@@ -70,7 +69,7 @@ class Difference(Enum):
 
 def runs_upstream(chassis: Host | sb.Chassis) -> bool:
     """Whether a host runs upstream's ovn-controller. Releases of pyovn before 26.3.8 count as upstream's."""
-    return runs_controller(chassis) and not ChassisConfig.is_pyovn(chassis.other_config)
+    return runs_controller(chassis) and not runs_pyovn(chassis)
 
 
 def has_upstream_northd(root: nb.NBGlobal) -> bool:

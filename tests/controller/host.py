@@ -16,6 +16,8 @@ from pyovn.openflow.message import (
     BarrierReply,
     BarrierRequest,
     BundleAdd,
+    DescReply,
+    DescRequest,
     Error,
     FlowCommand,
     FlowMod,
@@ -66,6 +68,7 @@ class FakeSwitch:
     answers: bool = True
     unknown: tuple[Message, ...] = ()
     """The requests that the switch is too old for."""
+    version: str = "3.7.0"
 
     def run(self) -> None:
         """Process the messages that ovn-controller has sent."""
@@ -73,6 +76,8 @@ class FakeSwitch:
             self.heard.append(message)
             if message in self.unknown:
                 self.channel.send(Error(2, 3), xid)
+            elif isinstance(message, DescRequest):
+                self.channel.send(DescReply(software=self.version), xid)
             elif isinstance(message, TlvTableRequest):
                 self.channel.send(TlvTableReply(), xid)
             elif isinstance(message, BarrierRequest) and self.answers:

@@ -4,9 +4,11 @@ import re
 
 import pytest
 
+from pyovn.catalogue.hosts import runs_pyovn
 from pyovn.catalogue.releases import ControllerAge, controller_age
 from pyovn.daemons.upgrade_guard import RETURN_S
 from pyovn.schemas import sb
+from tests.controller.host import Host
 from tests.diagnostics.test_catalogue import faults, problems
 from tests.lab.copies import copy_of
 from tests.older.lab import CHASSIS_CONFIGS, NORTHD, older_lab, register
@@ -39,6 +41,16 @@ def test_age_of_a_real_row_does_not_depend_on_the_switch(age, release, switch_su
 )
 def test_rows_of_other_programs_have_no_age(config):
     assert controller_age(sb.Chassis(other_config=config)) is ControllerAge.NONE
+
+
+def test_row_that_a_controller_of_23_03_has_taken_over_is_old():
+    host = Host()
+    host.run()
+    (own,) = host.sb.rows(sb.Chassis).values()
+    assert controller_age(own) is ControllerAge.CURRENT and runs_pyovn(own)
+    # That release overwrites its own keys, and keeps all others.
+    taken_over = sb.Chassis(other_config=own.other_config | CHASSIS_CONFIGS["23.03"])
+    assert controller_age(taken_over) is ControllerAge.TOO_OLD and not runs_pyovn(taken_over)
 
 
 def status(lab):

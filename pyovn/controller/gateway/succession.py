@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from pyovn.catalogue.hosts import runs_pyovn
 from pyovn.controller.binding.ha import has_yielded, is_alive, is_available, is_yielding
 from pyovn.controller.gateway.duties import DUTIES, HOLDERS, Duty
 from pyovn.controller.gateway.exchange import Contact, Partner
@@ -16,7 +17,6 @@ from pyovn.controller.gateway.status import Health, Status, Uplink, checksum
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import sb
-from pyovn.schemas.sb_settings import ChassisConfig
 
 
 class Own(NamedTuple):
@@ -54,7 +54,7 @@ def _standbys(db: Engine, duty: Duty) -> tuple[str, ...]:
 def _is_awaited(db: Engine, chassis: str) -> bool:
     """Whether a gateway that yields should give a partner time, as after a boot, or when a new group has it."""
     row = db.get(sb.Chassis, chassis)
-    if not is_yielding(db) or row is None or not ChassisConfig.is_pyovn(row.other_config):
+    if not is_yielding(db) or row is None or not runs_pyovn(row):
         return False
     partner = _partner(db, chassis)
     return partner.is_new and (partner.status is None or not is_alive(db, chassis))

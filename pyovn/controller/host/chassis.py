@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator, Mapping
 
+from pyovn.catalogue.hosts import CANARY
 from pyovn.controller.facts import COPYING, SWITCH, Copying, SwitchFeatures, process
 from pyovn.controller.host.settings import (
     Encapsulation,
@@ -52,7 +53,6 @@ _ECHOED: dict[str, str] = {
     HostIds.ovn_memlimit_lflow_cache_kb: "",
     HostIds.ovn_trim_limit_lflow_cache: "",
     HostIds.ovn_trim_timeout_ms: "",
-    HostIds.ovn_trim_wmark_perc_lflow_cache: "",
 }
 """Settings of the host that are copied to Chassis, with their defaults."""
 
@@ -82,6 +82,8 @@ def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
             **{key: "true" if _switch_supports(db, key) else "false" for key in (FLUSH_LABELS, SAMPLE_REGISTERS)},
             **settings,
             ChassisConfig.is_pyovn: "true",
+            ChassisConfig.has_canary: "true",
+            **CANARY,
             ChassisConfig.datapath_type: bridge.datapath_type if bridge else "",
             ChassisConfig.iface_types: ",".join(switch.iface_types) if switch else "",
             ChassisConfig.is_interconn: "true" if is_on(db, HostIds.ovn_is_interconn) else "false",

@@ -1,65 +1,60 @@
-"""Finds out which of the newer OpenFlow extensions the switch has.
+"""Finds out which of the newer OpenFlow extensions the switch has. No message lists them.
 
-No message lists them. So the switch gets a request that uses the extension but changes nothing, and then a barrier. If
-the barrier is answered without an error before it, the switch has the extension.
+Every release refuses an action that it does not know, so a request that changes nothing can try one. That does not work
+for the filters of a flush: Open vSwitch 3.1.0 skips those that it does not know, and flushes all the more. There, only
+the switch's version counts.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
+from pyovn.catalogue.releases import FILTERED_FLUSH, is_older_version, release_of
 from pyovn.controller.facts import SwitchFeatures
 from pyovn.controller.rule import bits
 from pyovn.logical.features import FLUSH_LABELS, SAMPLE_REGISTERS
 from pyovn.openflow.action import Sample
-from pyovn.openflow.message import BarrierRequest, CtFlush, CtTuple, FlowCommand, FlowMod, Message
+from pyovn.openflow.message import BarrierRequest, CtFlush, DescReply, DescRequest, FlowCommand, FlowMod, Message
 
 _NO_COOKIE = 1 << 63
 """No flow has this bit, because the cookies of ovn-controller have 32 bits."""
-_ICMP = 1
-_UNASSIGNED_ICMP_TYPE = 2
 
-TRIALS: dict[str, Message] = {
-    # Open vSwitch 3.4
-    SAMPLE_REGISTERS: FlowMod(
-        actions=(Sample(1, 0, obs_point_id=bits("reg0", 0, 32)),),
-        command=FlowCommand.MODIFY_STRICT,
-        cookie=_NO_COOKIE,
-        cookie_mask=_NO_COOKIE,
-    ),
-    # Open vSwitch 3.3
-    FLUSH_LABELS: CtFlush(protocol=_ICMP, original=CtTuple(icmp_type=_UNASSIGNED_ICMP_TYPE), labels=(1, 1)),
-}
-"""The request for each chassis feature that depends on the switch. The newest is first, and a switch that has one also
-has the older ones. That saves most switches the flush, for which they would read all their connections.
-"""
+SAMPLE_TRIAL = FlowMod(
+    actions=(Sample(1, 0, obs_point_id=bits("reg0", 0, 32)),),
+    command=FlowCommand.MODIFY_STRICT,
+    cookie=_NO_COOKIE,
+    cookie_mask=_NO_COOKIE,
+)
+"""Open vSwitch 3.4 accepts this, and it has all older extensions."""
 
 
 class ExtensionTrial:
-    """Sends the `TRIALS` one after another in one session, until the switch accepts one."""
+    """Asks the switch at the start of a session. The `result` is there before the answer to any later request."""
 
     def __init__(self, send: Callable[[Message], int]) -> None:
         self.result: SwitchFeatures | None = None
-        self._send = send
-        self._candidates = list(TRIALS)
-        self._try_next()
-
-    def _try_next(self) -> None:
-        self._is_refused = False
-        self._request = self._send(TRIALS[self._candidates[0]])
-        self._barrier = self._send(BarrierRequest())
+        self._supported = {SAMPLE_REGISTERS, FLUSH_LABELS}
+        self._version = ""
+        self._trial = send(SAMPLE_TRIAL)
+        self._description = send(DescRequest())
+        self._barrier = send(BarrierRequest())
 
     def awaits(self, xid: int) -> bool:
-        return self.result is None and xid in (self._request, self._barrier)
+        return self.result is None and xid in (self._trial, self._description, self._barrier)
 
-    def receive(self, xid: int) -> None:
-        """Take the error for the request, or the reply to the barrier."""
-        if xid == self._request:
-            self._is_refused = True
-            return
-        if self._is_refused:
-            del self._candidates[0]
-        if self._is_refused and self._candidates:
-            self._try_next()
-        else:
-            self.result = SwitchFeatures(frozenset(self._candidates))
+    def receive(self, xid: int, message: Message) -> None:
+        """Take the error for the trial, the switch's description, or the reply to the barrier."""
+        if xid == self._trial:
+            self._supported.clear()
+        elif isinstance(message, DescReply):
+            self._version = message.software
+        elif xid == self._barrier:
+            if release_of(self._version) and not is_older_version(self._version, FILTERED_FLUSH):
+                self._supported.add(FLUSH_LABELS)
+            self.result = SwitchFeatures(frozenset(self._supported))
+
+
+def obeys(features: SwitchFeatures | None, flush: CtFlush) -> bool:
+    """Whether the switch is known to apply all filters of a flush."""
+    needs_extension = flush.mark is not None or flush.labels is not None
+    return not needs_extension or (features is not None and FLUSH_LABELS in features.supported)

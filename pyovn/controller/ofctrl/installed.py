@@ -36,7 +36,7 @@ from typing import NamedTuple
 from pyovn.controller.facts import SwitchFeatures
 from pyovn.controller.lflow.groups import in_parts
 from pyovn.controller.ofctrl.desired import Content, Desired, content_of, contents_of, take_changed, update
-from pyovn.controller.ofctrl.extensions import ExtensionTrial
+from pyovn.controller.ofctrl.extensions import ExtensionTrial, obeys
 from pyovn.controller.ofctrl.survey import Survey
 from pyovn.controller.rule import Rule, RuleKey
 from pyovn.controller.tables import GENEVE_CLASS, GENEVE_TYPE
@@ -474,7 +474,7 @@ class OpenFlowSession:
             self.responded_at = self._probe.sent_at
             self._probe = None
         elif self._extensions is not None and self._extensions.awaits(xid):
-            self._extensions.receive(xid)
+            self._extensions.receive(xid, message)
         elif self._survey is not None and xid in self._survey.asked:
             self._survey.receive(xid, message)
             if self.phase is not Phase.SURVEY and not self._survey.asked:
@@ -695,8 +695,11 @@ class OpenFlowSession:
         """Flush the zones and connections whose flows are now removed, and request the update's confirmation."""
         self._update_number += 1
         for connections in self.ended:
-            self._send_message(connections)
-            self._unconfirmed_flushes[connections] = self._update_number
+            if obeys(self.features, connections):
+                self._send_message(connections)
+                self._unconfirmed_flushes[connections] = self._update_number
+            else:
+                log.warning("ended connections are not flushed, because the switch cannot select them by mark or label")
         self.ended.clear()
         for zone in [zone for zone, update_number in self.stale.items() if update_number is None]:
             self._send_message(CtFlushZone(zone))

@@ -7,14 +7,14 @@ from collections.abc import Iterable, Iterator
 from pyovn.catalogue import releases
 from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import setting_fix
-from pyovn.catalogue.hosts import Host
+from pyovn.catalogue.hosts import Host, runs_pyovn
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
 )
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.schemas import sb
-from pyovn.schemas.sb_settings import ChassisConfig, GlobalOptions
+from pyovn.schemas.sb_settings import GlobalOptions
 
 
 def own_release(node: Node) -> Fault | None:
@@ -65,7 +65,7 @@ def mixed_releases(node: Node, hosts: Iterable[Host]) -> Iterator[Fault]:
             fix = releases.upgrade_fix(node.machines(titles))
             yield host_fault(releases.outdated_controllers(titles), evidence, fix)
     elif problem := releases.unsupported_northd(northd):
-        ours = [host.name for host in hosts if ChassisConfig.is_pyovn(host.other_config)]
+        ours = [host.name for host in hosts if runs_pyovn(host)]
         if ours:
             yield host_fault(
                 problem, f"pyovn's ovn-controller runs on {node.titles(ours)}", releases.NORTHD_UPGRADE_FIX
