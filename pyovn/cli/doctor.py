@@ -34,6 +34,7 @@ OPTIONS
   --json              print the results as JSON
   --nb=REMOTE|FILE    also check the whole network, with this northbound database
   --sb=REMOTE|FILE    the southbound database (default: that of ovn-controller, or this machine's)
+  --prefix=DIR        the upstream installation, whose directories are used (default: /usr/local, then /usr)
   -t, --timeout=SECS  wait this long for each daemon (default: 2)
   -p, --private-key=FILE, -c, --certificate=FILE, -C, --ca-cert=FILE
                       the TLS files (default: those of ovn-controller)
@@ -41,7 +42,7 @@ OPTIONS
 
 The exit status is 1 if there is a fault. Otherwise it is 2 if a check could not run, and 0 if all passed.
 """
-_WITH_VALUES = {"nb": "", "sb": "", "timeout": "t", **dict(zip(TLS_OPTIONS, "pcC"))}
+_WITH_VALUES = {"nb": "", "sb": "", "prefix": "", "timeout": "t", **dict(zip(TLS_OPTIONS, "pcC"))}
 OPTIONS = (
     Option("probe"),
     Option("json"),
@@ -56,10 +57,18 @@ MAX_TIMEOUT_S = 3600
 
 
 def run(
-    words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int], System], out: TextIO, err: TextIO
+    words: Sequence[str],
+    env: Mapping[str, str],
+    system_with: Callable[[int], System],
+    out: TextIO,
+    err: TextIO,
+    *,
+    use_installation: Callable[[str | None], bool] = lambda prefix: False,
 ) -> int:
-    """Run a command line; returns the exit status. `system_with` opens access to the host, given the time-out in
-    seconds.
+    """Run a command line; returns the exit status.
+
+    `system_with` opens access to the host, given the time-out in seconds. `use_installation` adds the directories of
+    the upstream installation in a prefix, or in the usual ones, to `env`, and returns whether there is one.
     """
     try:
         options = parse_options(words, OPTIONS)
@@ -77,6 +86,10 @@ def run(
         out.write(USAGE)
         return HEALTHY
     given = {name: options.last(name, "") for name in _WITH_VALUES if name in options}
+    prefix = given.get("prefix")
+    if not use_installation(prefix) and prefix is not None:
+        err.write(printable(f"pyovn doctor: found no installation of upstream in '{prefix}'") + "\n")
+        return INCOMPLETE
     with closing(system_with(timeout_s)) as system:
         node = local_node(system, env, given)
         if refusal := _mismatch(node) if "nb" in given or "sb" in given else "":

@@ -36,7 +36,6 @@ from pyovn.programs import (
     ovsdb_server,
     pyovn,
 )
-from pyovn.programs.subcommands.replace import REPLACE_USAGE, RESTORE_USAGE
 
 DAEMONS: Mapping[Program, str] = {
     ovn_northd.PROGRAM: """
@@ -138,8 +137,6 @@ def pages() -> Iterator[Page]:
         (Example(inspection.PREVIEW_USAGE), _JSON),
     )
     yield Page("pyovn-doctor", 1, "finds the faults of a host or central node", (Example(doctor.USAGE),))
-    yield Page("pyovn-replace", 1, "puts pyovn's daemon in the place of upstream's", (Example(REPLACE_USAGE), _JSON))
-    yield Page("pyovn-restore", 1, "puts upstream's daemon back", (Example(RESTORE_USAGE), _JSON))
     yield Page(
         "pyovn-observe", 1, "prints a host's drops and new connections as they happen", (Example(observe.USAGE),)
     )

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import shutil
+from collections import Counter
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 from pyovn.catalogue.releases import (
+    CONVERTED_DATABASES,
     OWN_RELEASE,
     UNPIN_ADVICE,
     ControllerAge,
@@ -31,6 +35,8 @@ from pyovn.schemas import declared_schema, nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
 
 _KEEP_NORTHD = "keep upstream's ovn-northd and schemas"
+_SPARE_BYTES = 1 << 20
+"""Room for the larger schema, and for the changes until the restart."""
 
 
 def hosts(installation: Installation) -> Iterator[Concern]:
@@ -81,7 +87,7 @@ def original_northd(installation: Installation) -> Iterator[Concern]:
     original = installation.original_release("ovn-northd")
     if northd and original < northd:
         problem = f"upstream's ovn-northd is of OVN {original}, but the databases are now of {northd}"
-        yield Obstacle(problem, f"upgrade its package to {northd}, or return the databases to their backups first")
+        yield Obstacle(problem, f"upgrade its package to {northd}, use --keep-changes, or return to the backups first")
 
 
 def _local_databases(installation: Installation) -> list[StoredDatabase]:
@@ -94,13 +100,13 @@ def earlier_backups(installation: Installation) -> Iterator[Concern]:
     """Name the backups of databases that an earlier step has converted, because they may be old."""
     for database in installation.databases:
         if database.backup.exists() and not is_older(database.schema, database.own_schema):
-            yield Concern(f"{database.path} is already converted, so its backup remains {database.way_back}")
+            yield Concern(f"{database.path} is already converted, so its backup remains {database.backup_text}")
 
 
 def conversion(installation: Installation) -> Iterator[Concern]:
     """Try what upstream's `ovn-ctl` does at each start. If that fails, it begins with an empty database."""
     advice = "" if installation.databases else "back them up yourself"
-    yield Concern("the databases are converted at their next start; only a backup leads back", advice)
+    yield Concern("the databases are converted at their next start, and no longer suit the older release", advice)
     for database in _local_databases(installation):
         if is_older(database.own_schema, database.schema):
             problem = f"{database.path} has the schema {database.schema.version}, which is newer than pyovn's"
@@ -110,11 +116,50 @@ def conversion(installation: Installation) -> Iterator[Concern]:
             yield Obstacle(problem, "correct or remove that row")
 
 
+def disk_space(installation: Installation) -> Iterator[Concern]:
+    """`ovn-ctl` makes a copy of each file, and needs room for another to convert it. The backup is a third."""
+    needed: Counter[int] = Counter()
+    folders = {}
+    for database in installation.unconverted:
+        status = database.path.stat()
+        copies = 3 if database.lacks_backup else 2
+        needed[status.st_dev] += copies * status.st_size + _SPARE_BYTES
+        folders[status.st_dev] = database.path.parent
+    for device, folder in folders.items():
+        free = shutil.disk_usage(folder).free
+        if free < needed[device]:
+            problem = (
+                f"the backup and the conversion need {needed[device] >> 10} KiB in {folder}, but {free >> 10} KiB are "
+                "free, so ovn-ctl would start with an empty database"
+            )
+            yield Obstacle(problem, "free some space on that file system")
+
+
+def converted_release(installation: Installation) -> Iterator[Concern]:
+    """The schemas do not name their release, but ovn-northd has recorded its own in the southbound database."""
+    with suppress(CannotCheck):
+        northd = northd_release(installation.central.rows(sb.SBGlobal, "options"))
+        if northd and (problem := CONVERTED_DATABASES.problem_with(str(northd))):
+            yield Concern(problem, "rehearse this step on a test machine")
+
+
+def leftover_override(installation: Installation) -> Iterator[Concern]:
+    key = GlobalOptions.ignore_old_chassis
+    if any(database.without_override for database in installation.unconverted):
+        problem = f"{key} is still set, so the next upgrade would not wait for the old hosts"
+        yield Concern(problem, f"once the servers run: ovn-nbctl remove NB_Global . options {key}")
+
+
 def schema_protection(installation: Installation) -> Iterator[Concern]:
     paths = [file.path for file in installation.files(SCHEMAS)]
     if not all(packages.is_of_dpkg(path) or packages.is_of_rpm(path) for path in paths):
         problem = "neither dpkg nor rpm owns the schema files, so nothing keeps an upgrade of OVN from overwriting them"
         yield Concern(problem, "after each upgrade, run `pyovn replace schemas` before the databases restart")
+    exposed = [str(path) for path in paths if packages.is_of_rpm(path)]
+    skipped = packages.skipped_by_rpm() if exposed else set()
+    if skipped and not skipped.issuperset(exposed):
+        problem = "%_netsharedpath is already defined, and the step fails if that definition overrides pyovn's"
+        yield Concern(problem, f"add {':'.join(exposed)} to it")
 
 
 def original_schemas(installation: Installation) -> Iterator[Concern]:
@@ -138,7 +183,7 @@ def original_schemas(installation: Installation) -> Iterator[Concern]:
                 f"{database.path} has been converted to the schema {database.schema.version}; "
                 f"with upstream's {original.version}, ovn-ctl may start with an empty database"
             )
-            advice = f"upgrade the packages to OVN {OWN_RELEASE}, or stop the servers and return to {database.way_back}"
+            advice = f"stop the servers, and then use --keep-changes or return to {database.backup_text}"
             yield Obstacle(problem, advice)
 
 

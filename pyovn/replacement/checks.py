@@ -8,13 +8,12 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
-from pyovn.catalogue.releases import OWN_RELEASE
-from pyovn.cli.getopt import OptionError
-from pyovn.daemons.real.program import options_of
+from pyovn.catalogue.releases import OWN_RELEASE, REPLACED_OVN, REPLACED_SWITCH
 from pyovn.diagnostics.tools.doctor.replaced import SCHEMAS
 from pyovn.diagnostics.tools.doctor.system import CannotCheck, failure_of
-from pyovn.programs import ovn_controller, ovn_northd, ovs_vswitchd, ovsdb_server
-from pyovn.replacement import central_checks, host_checks
+from pyovn.replacement import central_checks, host_checks, packages
+from pyovn.replacement.command_lines import command_line
+from pyovn.replacement.downgrade import concerns_of_downgrade
 from pyovn.replacement.installation import Installation
 from pyovn.replacement.ownership import first_exposure, own_code
 from pyovn.replacement.results import Concern, Obstacle, Step, Unsafe
@@ -24,13 +23,19 @@ Check = Callable[[Installation], Iterator[Concern]]
 _TO_PYOVN: dict[str, dict[str, Check]] = {
     "ovn-controller": {
         "releases": host_checks.releases,
+        "switch": host_checks.switch_release,
         "version pin": host_checks.version_pin,
         "settings": host_checks.controller_settings,
         "logical flows": host_checks.logical_flows,
     },
     "ovs-vswitchd": {"datapath": host_checks.datapath, "settings": host_checks.switch_settings},
     "ovsdb-server": {"database files": central_checks.served_files},
-    SCHEMAS: {"conversion": central_checks.conversion, "packages": central_checks.schema_protection},
+    SCHEMAS: {
+        "conversion": central_checks.conversion,
+        "disk space": central_checks.disk_space,
+        "upstream's release": central_checks.converted_release,
+        "packages": central_checks.schema_protection,
+    },
     "ovn-northd": {
         "hosts": central_checks.hosts,
         "features": central_checks.northbound_features,
@@ -42,19 +47,17 @@ _TO_UPSTREAM: dict[str, dict[str, Check]] = {
     "ovn-controller": {"releases": host_checks.original_controller},
     "ovs-vswitchd": {"datapath": host_checks.datapath},
     "ovsdb-server": {},
-    SCHEMAS: {"conversion": central_checks.original_schemas},
+    SCHEMAS: {"conversion": central_checks.original_schemas, "options": central_checks.leftover_override},
     "ovn-northd": {"releases": central_checks.original_northd},
 }
-_PROGRAMS = {
-    each.name: each
-    for each in (ovn_controller.PROGRAM, ovs_vswitchd.program(), ovsdb_server.PROGRAM, ovn_northd.PROGRAM)
-}
+_KEEPING_CHANGES: dict[str, dict[str, Check]] = {SCHEMAS: {"conversion": concerns_of_downgrade}, "ovn-northd": {}}
+"""These take the place of the checks in `_TO_UPSTREAM`, if the databases are converted to the older schemas."""
 
 
-def run_checks(installation: Installation, step: Step, *, to_pyovn: bool) -> None:
+def run_checks(installation: Installation, step: Step, *, to_pyovn: bool, keeps_changes: bool) -> None:
     """Add the results to the step."""
     reasons: dict[str, list[str]] = {}
-    for name, check in _checks_of(step.program, to_pyovn=to_pyovn).items():
+    for name, check in _checks_of(step.program, to_pyovn=to_pyovn, keeps_changes=keeps_changes).items():
         try:
             for concern in check(installation):
                 (step.obstacles if isinstance(concern, Obstacle) else step.warnings).append(concern)
@@ -103,31 +106,39 @@ def _returns_to_older_controller(installation: Installation) -> bool:
     return False
 
 
-def _checks_of(program: str, *, to_pyovn: bool) -> dict[str, Check]:
-    own = (_TO_PYOVN if to_pyovn else _TO_UPSTREAM)[program]
+def _checks_of(program: str, *, to_pyovn: bool, keeps_changes: bool) -> dict[str, Check]:
+    if to_pyovn:
+        own = _TO_PYOVN[program]
+        of_daemons = {
+            "upstream's release": _tested_release,
+            "command line": command_line,
+            "privileges": _privileges,
+            "packages": _package_upgrades,
+        }
+    else:
+        own = (_TO_UPSTREAM | _KEEPING_CHANGES if keeps_changes else _TO_UPSTREAM)[program]
+        of_daemons = {"original": _original}
     if program == SCHEMAS:
         return own
-    if to_pyovn:
-        return own | {"command line": partial(_command_line, program), "privileges": partial(_privileges, program)}
-    return own | {"original": partial(_original, program)}
+    return own | {name: partial(check, program) for name, check in of_daemons.items()}
 
 
-def _command_line(program: str, installation: Installation) -> Iterator[Concern]:
-    if not installation.running(program):
-        raise CannotCheck(f"found no running {program}")
-    for process in installation.running(program):
-        if process.is_cluster_member:
-            continue
-        try:
-            options = options_of(_PROGRAMS[program], process.arguments)
-        except OptionError as error:
-            yield Obstacle(f"pyovn refuses the command line of {process.instance}: {error}", "remove that option")
-            continue
-        closed = [folder for folder in Path(__file__).resolve().parents if not folder.stat().st_mode & 0o001]
-        user = options.last("user", "root").partition(":")[0]
-        if user != "root" and closed:
-            problem = f"{process.instance} runs as {user}, but pyovn is in {closed[-1]}, which is closed to others"
-            yield Obstacle(problem, "unpack the bundle in /opt, as root")
+def _tested_release(program: str, installation: Installation) -> Iterator[Concern]:
+    """The scripts and units of another release may expect something of the daemon that no check knows about."""
+    tested = REPLACED_OVN if program.startswith("ovn-") else REPLACED_SWITCH
+    try:
+        version = installation.original_version(program)
+    except CannotCheck:
+        version = ""
+    if problem := tested.problem_with(version):
+        yield Concern(problem, "rehearse this step on a test machine")
+
+
+def _package_upgrades(program: str, installation: Installation) -> Iterator[Concern]:
+    (file,) = installation.files(program)
+    if packages.is_of_rpm(file.path):
+        problem = f"an upgrade by rpm puts upstream's {program} back and restarts it, before you can replace it again"
+        yield Concern(problem, "exclude its package from upgrades")
 
 
 def _privileges(program: str, installation: Installation) -> Iterator[Concern]:

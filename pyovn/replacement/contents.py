@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -11,12 +10,12 @@ from shlex import quote
 
 from pyovn.diagnostics.tools.doctor.replaced import MARK
 from pyovn.replacement import ORIGINAL, ReplacementError
+from pyovn.replacement.directories import overriding
 from pyovn.replacement.files import InstalledFile
 from pyovn.replacement.packages import output_of
 from pyovn.schemas import schema_of_file
 from pyovn.services import commands
 
-_LIBRARIES = {"OVS": "share/openvswitch/scripts/ovs-lib", "OVN": "share/ovn/scripts/ovn-lib"}
 _SCRIPT = """\
 #!/bin/sh
 # `{mark}` has put this script in the place of upstream's program. `pyovn restore {name}` undoes that.
@@ -32,25 +31,6 @@ fi
 {directories}
 exec "$program" "$@"
 """
-
-
-def directories_of(prefix: str) -> dict[str, str]:
-    """The default directories of an installation, as environment variables. Its shell libraries state them."""
-    found = {}
-    for project, library in _LIBRARIES.items():
-        file = Path(prefix, library)
-        text = file.read_text(errors="replace") if file.exists() else ""
-        if database_directory := re.search(r"dbdir='(/.*?)'", text):
-            found[f"{project}_DBDIR"] = database_directory[1]
-        found.update(re.findall(rf"\$\{{({project}_(?:RUN|LOG|SYSCONF)DIR)-'(/.*?)'\}}", text))
-    return found
-
-
-def overriding(variable: str) -> tuple[str, ...]:
-    """The variables that take precedence over a default directory."""
-    if variable.endswith("_DBDIR"):
-        return variable, variable.replace("_DBDIR", "_SYSCONFDIR")
-    return (variable,)
 
 
 def current_bundle() -> Path | None:

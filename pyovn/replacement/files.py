@@ -9,7 +9,7 @@ from contextlib import suppress
 from enum import StrEnum
 from pathlib import Path
 
-from pyovn.diagnostics.tools.doctor.replaced import MARK, SCHEMA_FILES, record_of, usual_paths
+from pyovn.diagnostics.tools.doctor.replaced import MARK, record_of, usual_paths
 from pyovn.replacement import ReplacementError, packages
 from pyovn.replacement.writing import copy_file, draft_of, write_file
 
@@ -61,19 +61,26 @@ class InstalledFile:
     def replace(self, content: bytes) -> None:
         if self.state is State.UNDONE:
             # Begin again, because the kept file may be outdated, or that of another alternative.
-            self.restore()
+            self._put_back()
         if self.state is State.ORIGINAL:
             self.record.mkdir(parents=True, exist_ok=True)
             copy_file(self.path, self.kept)
             write_file(self._path_file, os.fsencode(self.path))
         if packages.is_of_dpkg(self.path):
             packages.divert(self.path, self.kept)
-        elif self.name in SCHEMA_FILES and packages.is_of_rpm(self.path):
-            packages.hide_from_rpm(self.path)
         write_file(self.path, content, like=self.kept)
 
+    @property
+    def _recorded_path(self) -> Path:
+        return Path(os.fsdecode(self._path_file.read_bytes())) if self.is_recorded else self.path
+
     def restore(self) -> None:
-        path = Path(os.fsdecode(self._path_file.read_bytes())) if self.is_recorded else self.path
+        path = self._recorded_path
+        self._put_back()
+        packages.show_to_rpm(path)
+
+    def _put_back(self) -> None:
+        path = self._recorded_path
         # Otherwise a package has put a newer file at the path than the kept one.
         if _is_replacement(path) or packages.diversion_of(path) == self.kept:
             if self.kept.exists():
@@ -82,7 +89,6 @@ class InstalledFile:
                 # dpkg has removed the package.
                 path.unlink(missing_ok=True)
         packages.end_diversion(path, self.kept)
-        packages.show_to_rpm(path)
 
         draft_of(path).unlink(missing_ok=True)
         self._path_file.unlink(missing_ok=True)

@@ -5,7 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
-from pyovn.catalogue.releases import OWN_RELEASE, northd_release, pin_of, unsupported_northd
+from pyovn.catalogue.releases import (
+    CONTROLLER_NORTHD,
+    CONTROLLER_SWITCH,
+    OWN_RELEASE,
+    northd_release,
+    pin_of,
+    unsupported_northd,
+)
 from pyovn.controller.rule import cookie_of
 from pyovn.core.listing import counted, some_of
 from pyovn.diagnostics.model.database.forks import KUBE_OVN, OWN_OPTIONS
@@ -52,12 +59,28 @@ def _pinned(node: Node, whose: str) -> Obstacle:
 def releases(installation: Installation) -> Iterator[Concern]:
     node = installation.host
     roots = node.rows(sb.SBGlobal, "options")
-    if problem := unsupported_northd(northd_release(roots)):
+    northd = northd_release(roots)
+    if problem := unsupported_northd(northd):
         yield Obstacle(problem, "upgrade OVN first, or pin the hosts and begin with the central node")
-    if release := newer_release_of(SOUTHBOUND, node.fetch_of(SOUTHBOUND)):
+    elif release := newer_release_of(SOUTHBOUND, node.fetch_of(SOUTHBOUND)):
         yield Concern(note_on(release))
+    elif northd and (problem := CONTROLLER_NORTHD.problem_with(str(northd))):
+        yield Concern(problem)
     if any(root.options.keys() & OWN_OPTIONS[nb.NBGlobal] for root in roots):
         yield Obstacle(f"this is the patched OVN of {KUBE_OVN}, and pyovn lacks its patches", _KEEP_CONTROLLER)
+
+
+def switch_release(installation: Installation) -> Iterator[Concern]:
+    node = installation.host
+    reply = node.reply("ovs-vswitchd", "version")
+    if "pyovn" in reply:
+        return
+    version = reply.partition("\n")[0].rpartition(" ")[2]
+    if not version:
+        # In a container, the switch's control socket may be out of reach.
+        version = "".join(row.ovs_version or "" for row in node.rows(vswitch.OpenvSwitch, "ovs_version"))
+    if problem := CONTROLLER_SWITCH.problem_with(version):
+        yield Concern(problem)
 
 
 def version_pin(installation: Installation) -> Iterator[Concern]:
@@ -101,6 +124,14 @@ def logical_flows(installation: Installation) -> Iterator[Concern]:
     That leaves out those of other hosts, and mistyped rules, which no controller can use.
     """
     node = installation.host
+    dump = node.output("ovs-ofctl", "-O", CONTROLLER_PROTOCOL, "--no-names", "dump-flows", node.integration_bridge)
+    cookies = {int(text, 16) for text in re.findall(r"cookie=(0x\w+)", dump)}
+    if not cookies:
+        if not pin_of(node.settings):
+            raise CannotCheck(f"{node.integration_bridge} has no flows")
+        # A pinned controller of another release installs nothing after a reboot, so there is no traffic to lose.
+        yield Concern("this pinned host has no flows, so it forwards nothing until its ovn-controller is replaced")
+        return
     name = HostIds.system_id(node.settings)
     own_rows = node.rows(sb.ChassisTemplateVar, "variables", "chassis", [name])
     variables = own_rows[0].variables if own_rows else {}
@@ -108,7 +139,7 @@ def logical_flows(installation: Installation) -> Iterator[Concern]:
         _published(node, sb.DHCPOptions, DHCPV4_ENCODERS), _published(node, sb.DHCPv6Options, DHCPV6_ENCODERS)
     )
     errors = []
-    for flow in _installed_flows(node):
+    for flow in _installed_flows(node, dump, cookies):
         try:
             _parse(flow, variables, published)
         except LogicalError as error:
@@ -135,11 +166,7 @@ def _parse(flow: sb.LogicalFlow, variables: Mapping[str, str], published: Publis
         read_statements(actions, pipeline, flow.table_id)
 
 
-def _installed_flows(node: Node) -> list[sb.LogicalFlow]:
-    dump = node.output("ovs-ofctl", "-O", CONTROLLER_PROTOCOL, "--no-names", "dump-flows", node.integration_bridge)
-    cookies = {int(text, 16) for text in re.findall(r"cookie=(0x\w+)", dump)}
-    if not cookies:
-        raise CannotCheck(f"{node.integration_bridge} has no flows")
+def _installed_flows(node: Node, dump: str, cookies: set[int]) -> list[sb.LogicalFlow]:
     keys = {int(text, 16) for text in re.findall(r"\bmetadata=(0x\w+)", dump)}
     datapaths = {row.uuid for row in node.rows(sb.DatapathBinding, "tunnel_key") if row.tunnel_key in keys}
     if len(datapaths) > FEW_DATAPATHS:

@@ -22,8 +22,8 @@ from pyovn.ovsdb.row import Table
 from pyovn.ovsdb.store import Store
 from pyovn.replacement import ReplacementError
 from pyovn.replacement.clustered import database_files
-from pyovn.replacement.contents import directories_of, overriding
 from pyovn.replacement.databases import StoredDatabase, is_older, schema_in
+from pyovn.replacement.directories import directories_in, use_directories
 from pyovn.replacement.files import InstalledFile, State, find_file
 from pyovn.replacement.packages import output_of
 from pyovn.replacement.processes import Running, running_in
@@ -39,14 +39,10 @@ class Installation:
         self.prefixes = prefixes
         self._system = LocalSystem(timeout_s)
         self._files = {name: file for name in (*DAEMONS, *SCHEMA_FILES) if (file := find_file(prefixes, name))}
-        self.directories: dict[str, str] = {}
-        for prefix in reversed(prefixes):
-            self.directories |= directories_of(prefix)
-        given = dict(os.environ)
+        self.directories = directories_in(prefixes)
+        use_directories(self.directories)
         for variable, directory in self.directories.items():
-            if not any(map(given.get, overriding(variable))):
-                os.environ[variable] = directory
-            elif variable.endswith("_RUNDIR"):
+            if variable.endswith("_RUNDIR"):
                 _require_same_daemons(variable, directory)
 
     def files(self, program: str) -> list[InstalledFile]:
@@ -109,6 +105,11 @@ class Installation:
                 paths += (file.record / DATABASES).read_text().splitlines()
         distinct = sorted({Path(path).resolve() for path in paths if os.path.exists(path)})
         return [each for each in map(StoredDatabase, distinct) if each.schema.name in (NORTHBOUND, SOUTHBOUND)]
+
+    @property
+    def unconverted(self) -> list[StoredDatabase]:
+        """Those of `databases` whose schemas are older than pyovn's."""
+        return [each for each in self.databases if is_older(each.schema, each.own_schema)]
 
     @cached_property
     def host(self) -> Node:

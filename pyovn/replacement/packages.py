@@ -5,14 +5,15 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+from collections.abc import Collection
 from pathlib import Path
 
+from pyovn.diagnostics.tools.doctor import replaced
 from pyovn.replacement import ReplacementError
 from pyovn.replacement.writing import write_file
 
 LIMIT_S = 120
-RPM_MACROS = Path("/etc/rpm/macros.zz-pyovn")
-"""rpm reads such files in the order of their names, and the last definition counts."""
+RPM_MACROS = Path(replaced.RPM_MACROS)
 
 
 def output_of(*command: str | Path) -> str:
@@ -44,7 +45,7 @@ def is_of_dpkg(path: Path) -> bool:
 
 
 def is_of_rpm(path: Path) -> bool:
-    return _succeeds("rpm", "--query", "--file", path)
+    return not is_of_dpkg(path) and _succeeds("rpm", "--query", "--file", path)
 
 
 def diversion_of(path: Path) -> Path:
@@ -73,9 +74,22 @@ def is_hidden_from_rpm(path: Path) -> bool:
     return str(path) in _hidden_from_rpm()
 
 
-def hide_from_rpm(path: Path) -> None:
-    """Make rpm skip a file. It has no diversions, so the kept original misses the package's upgrades."""
-    _write_macros(_hidden_from_rpm() | {str(path)})
+def skipped_by_rpm() -> set[str]:
+    """The paths that rpm leaves alone, according to all of its macro files."""
+    return set(filter(None, output_of(*replaced.SKIPPED_BY_RPM).strip().split(":")))
+
+
+def hide_from_rpm(paths: Collection[Path]) -> None:
+    """Make rpm skip files. It has no diversions, so the kept originals miss the package's upgrades."""
+    before = _hidden_from_rpm()
+    wanted = set(map(str, paths))
+    _write_macros(before | wanted)
+    if exposed := wanted - skipped_by_rpm():
+        _write_macros(before)
+        raise ReplacementError(
+            f"rpm would overwrite the schemas, because another file overrides %_netsharedpath of {RPM_MACROS}; "
+            f"add {':'.join(sorted(exposed))} to that definition"
+        )
 
 
 def show_to_rpm(path: Path) -> None:
@@ -87,8 +101,7 @@ def _write_macros(hidden: set[str]) -> None:
     if not hidden:
         RPM_MACROS.unlink()
         return
-    present = output_of("rpm", "--eval", "%{?_netsharedpath}").strip().split(":")
-    of_others = set(filter(None, present)) - _hidden_from_rpm()
+    of_others = skipped_by_rpm() - _hidden_from_rpm()
     lines = ["# Until `pyovn restore`, rpm leaves these files alone:", *(f"# {path}" for path in sorted(hidden))]
     lines.append(f"%_netsharedpath {':'.join(sorted(of_others | hidden))}")
     os.makedirs(RPM_MACROS.parent, exist_ok=True)

@@ -8,10 +8,10 @@ from contextlib import ExitStack, contextmanager, suppress
 
 from pyovn.diagnostics.tools.doctor.replaced import SCHEMAS
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
-from pyovn.replacement import ReplacementError
+from pyovn.replacement import ReplacementError, packages
 from pyovn.replacement.checks import check_ownership, conflicts, run_checks
 from pyovn.replacement.contents import schema_for, script_for
-from pyovn.replacement.databases import StoredDatabase, is_older
+from pyovn.replacement.downgrade import Downgrade
 from pyovn.replacement.files import State
 from pyovn.replacement.installation import DATABASES, Installation
 from pyovn.replacement.lock import locked
@@ -55,13 +55,13 @@ def described(installation: Installation, program: str) -> Step:
     return Step(program, paths, installation.state(program), running)
 
 
-def judged(installation: Installation, programs: Sequence[str], *, to_pyovn: bool) -> list[Step]:
+def judged(installation: Installation, programs: Sequence[str], *, to_pyovn: bool, keeps_changes: bool) -> list[Step]:
     replaced = {program for program in ORDER if installation.state(program) is State.REPLACED}
     afterwards = replaced.union(programs) if to_pyovn else replaced.difference(programs)
-    return [_judged(installation, program, afterwards) for program in programs]
+    return [_judged(installation, program, afterwards, keeps_changes=keeps_changes) for program in programs]
 
 
-def _judged(installation: Installation, program: str, afterwards: Collection[str]) -> Step:
+def _judged(installation: Installation, program: str, afterwards: Collection[str], *, keeps_changes: bool) -> Step:
     """`afterwards` has the programs that are replaced when the command has ended."""
     to_pyovn = program in afterwards
     step = described(installation, program)
@@ -77,9 +77,11 @@ def _judged(installation: Installation, program: str, afterwards: Collection[str
         is_running &= all(file.original.exists() for file in installation.files(program))
 
     is_done = is_in_place and not _outdated(installation, program)
+    if program == SCHEMAS and is_done:
+        is_done = not (Downgrade(installation).is_needed if keeps_changes else _awaits_conversion(installation))
     if not is_done:
         if not is_running:
-            run_checks(installation, step, to_pyovn=to_pyovn)
+            run_checks(installation, step, to_pyovn=to_pyovn, keeps_changes=keeps_changes)
         step.obstacles = step.obstacles or list(conflicts(installation, program, afterwards))
     if to_pyovn and (program != SCHEMAS or installation.needs_schemas):
         check_ownership(installation, step)
@@ -93,10 +95,6 @@ def _judged(installation: Installation, program: str, afterwards: Collection[str
     return step
 
 
-def _unconverted(installation: Installation) -> list[StoredDatabase]:
-    return [each for each in installation.databases if is_older(each.schema, each.own_schema)]
-
-
 def _outdated(installation: Installation, program: str) -> list[Running]:
     """The processes that have not restarted since a step."""
     state = installation.state(program)
@@ -105,10 +103,13 @@ def _outdated(installation: Installation, program: str) -> list[Running]:
         return []
     if program != SCHEMAS:
         return [each for each in processes if is_outdated(each, to_pyovn=state is State.REPLACED)]
+    return processes if _awaits_conversion(installation) else []
+
+
+def _awaits_conversion(installation: Installation) -> bool:
     with suppress(CannotCheck):
-        if state is State.REPLACED and _unconverted(installation):
-            return processes
-    return []
+        return installation.state(SCHEMAS) is State.REPLACED and bool(installation.unconverted)
+    return False
 
 
 def pending_restarts(installation: Installation, programs: Sequence[str]) -> list[str]:
@@ -143,9 +144,9 @@ def replace(installation: Installation, programs: Sequence[str]) -> list[str]:
 
     schemas = [file for file in installation.files(SCHEMAS) if file in contents]
     databases = "".join(f"{each.path}\n" for each in installation.databases) if schemas else ""
-    backups = []
-    if any(file.state is not State.REPLACED for file in schemas):
-        backups = [str(each.back_up()) for each in _unconverted(installation)]
+    backups = [str(each.back_up()) for each in installation.unconverted if each.lacks_backup] if schemas else []
+    if of_rpm := [file.path for file in schemas if packages.is_of_rpm(file.path)]:
+        packages.hide_from_rpm(of_rpm)
 
     for file, content in contents.items():
         file.replace(content)
@@ -154,7 +155,10 @@ def replace(installation: Installation, programs: Sequence[str]) -> list[str]:
     return backups
 
 
-def restore(installation: Installation, programs: Sequence[str]) -> None:
+def restore(installation: Installation, programs: Sequence[str], *, keeps_changes: bool) -> list[str]:
+    """Returns the paths of the backups. The databases come first, because the older schema files could empty them."""
+    backups = Downgrade(installation).run() if keeps_changes else []
     for program in programs:
         for file in installation.files(program):
             file.restore()
+    return backups

@@ -6,6 +6,7 @@ import os
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
+from itertools import count
 from pathlib import Path
 
 from pyovn.runtime.io.folders import sync_folder
@@ -51,3 +52,10 @@ def copy_file(source: Path, path: Path) -> None:
         # A change of the owner removes file capabilities, so it comes first.
         os.chown(new, status.st_uid, status.st_gid)
         shutil.copystat(source, new)
+
+
+def set_aside(path: Path) -> None:
+    """Give a file a second name with the next free number, so that it survives being overwritten."""
+    if path.exists():
+        names = (Path(f"{path}.{number}") for number in count(1))
+        os.link(path, next(name for name in names if not name.exists()))

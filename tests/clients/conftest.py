@@ -1,13 +1,16 @@
-"""Fixtures: the Debian package, which is built once, and a machine to install it on."""
+"""Fixtures: the Debian package and the bundle, which are built once, and a machine to install the package on."""
 
 import os
+import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 from tests.clients.machine import Machine, unfit
 from tests.clients.roots import root
+from tests.docs.pages import ROOT
 
 
 @pytest.fixture(scope="session")
@@ -35,3 +38,28 @@ def machine(request, package, tmp_path):
     request.addfinalizer(made.close)
     made.boot()
     return made
+
+
+@pytest.fixture(scope="session")
+def bundle(tmp_path_factory):
+    """The archive in `PYOVN_BUNDLE`, or else one of this checkout without compiled modules."""
+    folder = tmp_path_factory.mktemp("bundle")
+    if reason := unfit(folder):
+        pytest.skip(reason)
+    if file := os.environ.get("PYOVN_BUNDLE"):
+        return Path(file).resolve()
+    if not shutil.which("micromamba"):
+        pytest.skip("needs micromamba, to build the bundle")
+    subprocess.run(
+        [sys.executable, ROOT / "release/bundle.py", folder], env=os.environ | {"PYOVN_COMPILED": "0"}, check=True
+    )
+    return next(folder.glob("*.tar.gz"))
+
+
+@pytest.fixture(scope="session")
+def unpacked(bundle, tmp_path_factory):
+    """A layer with /opt/pyovn."""
+    layer = tmp_path_factory.mktemp("unpacked")
+    (layer / "opt").mkdir()
+    subprocess.run(["tar", "-C", layer / "opt", "-xf", bundle], check=True)
+    return layer

@@ -5,11 +5,14 @@ Each is built once, with network access, and kept in a cache directory.
 
 import hashlib
 import os
+import re
 import shutil
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
+
+import pytest
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "pyovn-clients")
 ENTER = Path(__file__).with_name("enter.sh")
@@ -127,4 +130,7 @@ def _run(*command, **how) -> None:
     done = subprocess.run(
         command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **how
     )
+    # The index of Debian unstable is valid for only a week.
+    if done.returncode and (expired := re.search(r"Release file for \S+ is expired", done.stdout)):
+        pytest.skip(f"the mirror is out of date: {expired[0]}")
     assert done.returncode == 0, done.stdout[-5000:]

@@ -1,19 +1,16 @@
 """`pyovn replace` and `pyovn restore` from the bundle, in Debian 13's own packages of OVN 25.03."""
 
 import json
-import os
-import shutil
 import subprocess
 import sys
 from contextlib import closing
-from pathlib import Path
 
 import pytest
 
 from tests.clients import test_image, test_podman
 from tests.clients import upstream_host as host
 from tests.clients.deployment import Deployment
-from tests.clients.machine import Machine, unfit
+from tests.clients.machine import Machine
 from tests.clients.roots import APT, CACHE, ENTER, ENV, UPSTREAM, Layer, root_of
 from tests.clients.upstream_host import OVN_CTL, OVS_CTL, PYOVN, SUITE, connection, runs_pyovn, take_step
 from tests.docs.pages import ROOT, blocks
@@ -51,31 +48,6 @@ echo %{version} >>%{buildroot}/usr/bin/ovn-controller
 /usr/bin/*
 /usr/share/ovn/*
 """
-
-
-@pytest.fixture(scope="session")
-def bundle(tmp_path_factory):
-    """The archive in `PYOVN_BUNDLE`, or else one of this checkout without compiled modules."""
-    folder = tmp_path_factory.mktemp("bundle")
-    if reason := unfit(folder):
-        pytest.skip(reason)
-    if file := os.environ.get("PYOVN_BUNDLE"):
-        return Path(file).resolve()
-    if not shutil.which("micromamba"):
-        pytest.skip("needs micromamba, to build the bundle")
-    subprocess.run(
-        [sys.executable, ROOT / "release/bundle.py", folder], env=os.environ | {"PYOVN_COMPILED": "0"}, check=True
-    )
-    return next(folder.glob("*.tar.gz"))
-
-
-@pytest.fixture(scope="session")
-def unpacked(bundle, tmp_path_factory):
-    """A layer with /opt/pyovn."""
-    layer = tmp_path_factory.mktemp("unpacked")
-    (layer / "opt").mkdir()
-    subprocess.run(["tar", "-C", layer / "opt", "-xf", bundle], check=True)
-    return layer
 
 
 @pytest.fixture
@@ -135,7 +107,7 @@ def test_guide_replaces_the_daemons_and_returns_by_the_backups(boot):
     for program in ("schemas", "ovn-northd"):
         assert "has been converted" in refusal(machine, f"restore {program}")
     with connection(machine, "restore ovn-northd"):
-        follow(machine, "Go back")
+        follow(machine, "Return to the backup")
     with connection(machine, "restore ovn-controller"):
         take_step(machine, "restore ovn-controller")
     assert not runs_pyovn(machine, "ovn-controller") and not runs_pyovn(machine, "ovn-northd")
@@ -281,6 +253,12 @@ def test_upgrade_by_rpm_keeps_the_schemas_and_doctor_notices_the_daemons(boot):
         rm -r /usr/bin/dpkg* /var/lib/dpkg
         rpm --install rpmbuild/RPMS/*/ovn-25.03.0-*
     """)
+    assert "puts upstream's ovn-controller back and restarts it" in machine.sh(
+        f"{PYOVN} replace --check ovn-controller"
+    )
+    machine.sh("mkdir -p /etc/rpm; echo %_netsharedpath /srv >/etc/rpm/macros")
+    assert "another file overrides" in machine.run(f"{PYOVN} replace schemas").stderr
+    assert "schemas: original" in machine.sh(f"{PYOVN} replace; test ! -e /etc/rpm/macros.zz-pyovn; rm /etc/rpm/macros")
     with connection(machine, "replace without dpkg"):
         upgrade_cloud(machine)
     schemas = machine.sh("cksum /usr/share/ovn/*.ovsschema")
@@ -290,8 +268,11 @@ def test_upgrade_by_rpm_keeps_the_schemas_and_doctor_notices_the_daemons(boot):
     assert refusal(machine, "doctor").count("has undone the replacement") == 2
     upgrade_cloud(machine)
     assert "undone" not in machine.run(f"{PYOVN} doctor").stdout
+    machine.sh("echo %_netsharedpath /srv >/etc/rpm/macros")
+    assert refusal(machine, "doctor").count("an upgrade by rpm would overwrite") == 2
+    machine.sh("rm /etc/rpm/macros")
 
-    follow(machine, "Go back")
+    follow(machine, "Return to the backup")
     host.check_traffic(machine)
     take_step(machine, "restore ovn-controller")
     host.check_traffic(machine)
@@ -363,18 +344,25 @@ def await_cluster(machine):
         machine.until(f"ovsdb-client --timeout=10 wait unix:/run/ovn/ovn{db}_db.sock {name} connected")
 
 
-def return_to_backups(site):
-    """The steps in the section Clusters of the reference."""
+def go_back(site, keeps_changes):
+    """The steps for a cluster in `pyovn help restore`."""
+    first = site["host1"]
+    first.sh("for db in nb sb; do ovsdb-client backup unix:/run/ovn/ovn${db}_db.sock >ovn${db}_db.latest; done")
     for member in site.machines.values():
         member.sh("systemctl stop ovn-central ovn-northd 'ovn-ovsdb-server-*'; mv /var/lib/ovn/*.db /root")
-    site["host1"].sh("for backup in /var/lib/ovn/*.before-pyovn; do cp $backup ${backup%.*}; done")
+    if keeps_changes:
+        first.sh("for file in *.latest; do cp $file /var/lib/ovn/${file%.*}.db; done")
+        first.sh(f"{PYOVN} restore --keep-changes ovn-northd")
+    else:
+        first.sh("for backup in /var/lib/ovn/*.before-pyovn; do cp $backup ${backup%.*}; done")
     for member in site.machines.values():
         member.sh(f"{PYOVN} restore --force ovn-northd; systemctl start ovn-central")
         await_cluster(member)
         member.until("ovn-nbctl --wait=sb --timeout=10 sync")
 
 
-def test_cluster_keeps_upstream_raft_while_everything_else_is_replaced(unpacked, tmp_path):
+@pytest.mark.parametrize("keeps_changes", [False, True])
+def test_cluster_keeps_upstream_raft_while_everything_else_is_replaced(unpacked, tmp_path, keeps_changes):
     with closing(Deployment(f"{unpacked}:{root_of(SUITE, UPSTREAM)}", tmp_path, None, 3)) as site:
         for number, name in enumerate(site.machines, 1):
             site.boot(name)
@@ -403,7 +391,9 @@ def test_cluster_keeps_upstream_raft_while_everything_else_is_replaced(unpacked,
             assert "has been converted" in refusal(member, "restore schemas")
             host.check_status(member)
 
-        return_to_backups(site)
+        first.sh("ovn-nbctl ls-add made-under-pyovn")
+        go_back(site, keeps_changes)
+        assert ("made-under-pyovn" in first.sh("ovn-nbctl ls-list")) == keeps_changes
         first.sh(f"{OVN_CTL} restart_sb_relay_ovsdb {relay}")
         take_step(first, "restore ovn-controller")
         host.check_traffic(first)

@@ -1,6 +1,7 @@
 """Neutron starts on an older upstream OVN, which `pyovn replace` changes to pyovn's daemons step by step.
 
-The tests of test_openstack.py then run on the result. `PYOVN_OLDER` names installations, and the last one is used.
+The tests of test_openstack.py then run on the result, and at last the cloud goes back with its changes.
+`PYOVN_OLDER` names installations, and the last one is used.
 """
 
 import json
@@ -10,7 +11,9 @@ import shutil
 import pytest
 
 from tests.clouds import probes, test_openstack
+from tests.clouds.openstack import services
 from tests.clouds.openstack.cloud import OpenStack
+from tests.clouds.site import WORLD
 from tests.clouds.test_openstack import forwarding_ip, lab  # noqa: F401
 from tests.clouds.test_openstack import shop as upstream_shop  # noqa: F401
 from tests.waiting import eventually
@@ -76,3 +79,45 @@ def shop(site, cloud, upstream_shop):  # noqa: F811
         check_new_connections()
     eventually(lambda: all(map(cloud.is_alive, cloud.hosts)))
     return upstream_shop
+
+
+def test_neutron_works_after_the_way_back_that_keeps_the_changes(site, cloud, shop):
+    central = cloud.central
+    _, h2, h3 = cloud.hosts
+    # Neutron uses newer columns only if they exist at its start.
+    services.start_neutron(central, cloud.api)
+    router = cloud.router("late")
+    network = cloud.network("late", "10.0.7.0/24", router)
+    group = cloud.group("late")
+    cloud.allow(group, "tcp", 22)
+    cloud.allow(group, "udp", 5000)
+    web_rule = cloud.allow(group, "tcp", 80)
+    first = cloud.boot("late1", network, h3, (group,))
+    public = cloud.floating_ip(first.port).address
+    paths = [*shop.paths, (site.outside, public)]
+    site.reaches(site.outside, public, "tcp/80", first)
+
+    with probes.lasting_traffic(paths) as silences:
+        central.sh("ovn-ctl stop_northd")
+        print(central.sh(f"pyovn restore --prefix={central.upstream} --keep-changes ovn-northd"))
+        central.sh("ovn-ctl start_northd")
+        central.sync()
+        for host in cloud.hosts:
+            take_step(host, "restore", "ovn-controller")
+            central.sync()
+    print(f"the longest silences on the way back: {silences}")
+    assert "pyovn" not in central.sh("ovn-appctl -t ovn-northd version")
+
+    services.start_neutron(central, cloud.api)
+    cloud.await_events()
+    for client, address in paths:
+        site.reaches(client, address, "tcp/22")
+    second = cloud.boot("late2", network, h2, (group,))
+    site.reaches(second, first.ip, "tcp/80", first, seen_as=second.ip)
+    site.reaches(second, WORLD, "tcp/80", site.outside)
+    site.reaches(site.outside, cloud.floating_ip(second.port).address, "tcp/22", second)
+    cloud.api.call("DELETE", web_rule.path)
+    central.sync()
+    site.blocks(site.outside, public, "tcp/80")
+    assert first.neutron.read()["status"] == "ACTIVE"
+    eventually(lambda: all(map(cloud.is_alive, cloud.hosts)))

@@ -30,6 +30,7 @@ BY_HEADING = (
     "tests/integration/test_clusters_page.py",
     "tests/clouds/test_frr.py",
     "tests/clients/*.py",
+    "tests/older/test_newer_schemas.py",
     "tests/integration/readers.py",
     "tests/integration/test_g*.py",
     "tests/integration/test_invited_hosts.py",

@@ -4,26 +4,36 @@ import fcntl
 import json
 import os
 import shlex
+import shutil
 import subprocess
 import sys
+from contextlib import nullcontext
 from functools import partial
 from itertools import count
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from pyovn.catalogue.fix import line_of
+from pyovn.catalogue.releases import TESTED
 from pyovn.command_io.local_system import LocalSystem
 from pyovn.diagnostics.tools.doctor import replaced
 from pyovn.diagnostics.tools.doctor.node import Node
+from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.ovsdb.storage.log import encode
 from pyovn.programs.subcommands import replace as commands
-from pyovn.replacement import ownership, steps
+from pyovn.replacement import host_checks, ownership, steps
+from pyovn.replacement.command_lines import command_line
+from pyovn.replacement.databases import StoredDatabase
 from pyovn.replacement.files import InstalledFile, State
 from pyovn.replacement.installation import Installation
 from pyovn.replacement.processes import Running
 from pyovn.replacement.restarts import restart_commands
+from pyovn.replacement.results import Obstacle
 from pyovn.schemas import schema_of_file
+from tests.docs.pages import ROOT
+from tests.waiting import eventually
 
 BIN = Path(sys.executable).parent
 DAEMONS = ("bin/ovn-controller", "bin/ovn-northd", "sbin/ovs-vswitchd", "sbin/ovsdb-server")
@@ -360,7 +370,7 @@ def test_database_of_a_stopped_server_is_found_by_the_options_of_its_service(pre
     database.write_bytes((prefix / "db/ovnnb_db.db").read_bytes())
     (prefix / "etc/default").mkdir(parents=True)
     (prefix / "etc/default/ovn-central").write_text(f'OVN_CTL_OPTS="--db-nb-file={database}"\n')
-    assert "only a backup" in pyovn("replace schemas")
+    assert "no longer suit" in pyovn("replace schemas")
     output_of(BIN / "ovsdb-tool", "convert", database, prefix / "share/ovn/ovn-nb.ovsschema")
     assert f"{database}.before-pyovn of 20" in pyovn("restore schemas", 1)
     assert f"{database}.before-pyovn of 20" in pyovn("replace ovn-northd")
@@ -398,3 +408,136 @@ def test_server_hands_only_clustered_files_to_the_original(prefix, pyovn):
         assert output_of(server, *arguments) == f"original {' '.join(arguments)} 25.03.0\n"
     assert (prefix / "server.log").read_text().count("pyovn executes upstream's") == 3
     assert output_of(server, "--unixctl=none", "--run=echo served", prefix / "db/ovnnb_db.db") == "served\n"
+
+
+def step_of(pyovn, program, status=2):
+    return json.loads(pyovn(f"replace --check --json {program}", status))["steps"][-1]
+
+
+def problems(step, kind):
+    return " ".join(concern["problem"] for concern in step[kind])
+
+
+@pytest.mark.parametrize(
+    ("file", "version", "is_tested"),
+    [
+        ("bin/ovn-controller", "22.03.8", False),
+        ("bin/ovn-controller", "23.03.1", True),
+        ("bin/ovn-northd", "26.03.9", True),
+        ("bin/ovn-northd", "26.09.0", False),
+        ("bin/ovn-northd", "patched", False),
+        ("sbin/ovsdb-server", "2.17.9", False),
+        ("sbin/ovsdb-server", "3.7.1", True),
+        ("sbin/ovs-vswitchd", "3.10.0", False),
+        ("sbin/ovs-vswitchd", "4.0.0", False),
+    ],
+)
+def test_untested_release_gets_a_warning(prefix, pyovn, file, version, is_tested):
+    (prefix / file).write_text(ORIGINAL.replace("25.03.0", version))
+    assert ("is tested with" not in problems(step_of(pyovn, Path(file).name), "warnings")) == is_tested
+
+
+def test_manual_has_the_table_of_tested_releases():
+    rows = (f"| {each.part} | {each.peer} | {each.releases} | {each.with_older or 'not tested'} |" for each in TESTED)
+    assert "\n".join(rows) in (ROOT / "docs/guides/install.md").read_text()
+
+
+@pytest.mark.parametrize(
+    ("program", "arguments", "refused"),
+    [
+        ("ovsdb-server", "--remote=pfd:3 --remote=db:a,b,c --remote=ptcp:6641:[::1] -vfile:info", ""),
+        ("ovsdb-server", "relay:OVN_Southbound:tcp:192.0.2.1:6642,cid:1234 --sync-from=ssl:a.test:6641", ""),
+        ("ovsdb-server", "--remote=pvsock:3", "pvsock:3"),
+        ("ovsdb-server", "--remote=ptcp:6641:central.test", "central.test"),
+        ("ovsdb-server", "--sync-from=vsock:1", "vsock:1"),
+        ("ovsdb-server", "relay:OVN_Southbound:tcp:192.0.2.1:6642,vsock:1", "vsock:1"),
+        ("ovsdb-server", "--config-file=CONFIG", "pvsock:4"),
+        ("ovn-northd", "--ovnnb-db=unix:nb.sock --ovnsb-db=tcp:192.0.2.1:6642,tcp:192.0.2.2:6642", ""),
+        ("ovn-northd", "--ovnsb-db=vsock:1", "vsock:1"),
+        ("ovn-controller", "vsock:1", "vsock:1"),
+        ("ovn-controller", "unix:db.sock -vmodule_of_a_later_release:dbg", "module_of_a_later_release"),
+        ("ovs-vswitchd", "unix:db.sock another", "another"),
+    ],
+)
+def test_values_on_the_command_line_are_checked(tmp_path, program, arguments, refused):
+    (config := tmp_path / "config.json").write_text('{"remotes": {"pvsock:4": {}}, "databases": {}}')
+    process = Running(program, program, arguments.replace("CONFIG", str(config)).split(), "", unit="")
+    found = list(command_line(program, SimpleNamespace(running=lambda name: [process])))
+    assert [isinstance(each, Obstacle) and refused in each.problem for each in found] == [True] * bool(refused)
+
+
+def add_row(prefix, **tables):
+    with (prefix / "db/ovnnb_db.db").open("ab") as database:
+        database.write(encode(tables))
+
+
+def test_conversion_needs_room_for_three_copies_and_a_repeated_step_checks_again(prefix, pyovn, monkeypatch):
+    add_row(prefix, Logical_Switch={ROW: {"name": "x" * (2 << 20)}})
+    size = (prefix / "db/ovnnb_db.db").stat().st_size
+    disk = SimpleNamespace(free=3 * size - 1)
+    monkeypatch.setattr(shutil, "disk_usage", lambda folder: disk)
+    before = files_in(prefix)
+    assert "KiB are free" in pyovn("replace schemas", 1)
+    assert files_in(prefix) == before
+
+    disk.free = 4 * size
+    pyovn("replace schemas")
+    disk.free = 3 * size
+    pyovn("replace schemas")
+    disk.free = size
+    assert "KiB are free" in pyovn("replace schemas", 1)
+
+
+def test_repeated_step_renews_only_a_stale_backup_and_keeps_the_older_one(prefix, pyovn):
+    database = prefix / "db/ovnnb_db.db"
+    first = database.read_bytes()
+    assert "backup: " in pyovn("replace schemas")
+    assert "backup: " not in pyovn("replace schemas")
+    add_row(prefix, Logical_Switch={ROW: {"name": "new"}})
+    assert "backup: " in pyovn("replace schemas")
+    backups = sorted(prefix.glob("db/*.before-pyovn*"))
+    assert [file.read_bytes() for file in backups] == [database.read_bytes(), first]
+
+
+def test_way_back_does_not_keep_ignoring_old_hosts(prefix, pyovn):
+    add_row(prefix, NB_Global={ROW: {"options": ["map", [["ignore_old_chassis", "true"], ["other", "1"]]]}})
+    (backup,) = json.loads(pyovn("replace --json schemas"))["backups"]
+    (root,) = StoredDatabase(Path(backup)).load().tables["NB_Global"].rows.values()
+    assert root.options == {"other": "1"}
+    assert "backup: " not in pyovn("replace schemas")
+    assert "remove NB_Global . options ignore_old_chassis" in pyovn("restore schemas")
+
+
+@pytest.mark.parametrize("is_pinned", [True, False])
+def test_host_without_flows_can_be_checked_only_if_a_pin_explains_that(is_pinned):
+    settings = {"ovn-match-northd-version": str(is_pinned).lower()}
+    node = SimpleNamespace(settings=settings, integration_bridge="br-int", output=lambda *words: "")
+    with nullcontext() if is_pinned else pytest.raises(CannotCheck, match="has no flows"):
+        (warning,) = host_checks.logical_flows(SimpleNamespace(host=node))
+        assert not isinstance(warning, Obstacle)
+
+
+def test_doctor_finds_the_files_of_a_prefix_and_a_conversion_that_waits(prefix, pyovn, tmp_path):
+    database = (prefix / "db/ovnnb_db.db").rename(tmp_path / "elsewhere.db")
+    pyovn("replace schemas")
+    env = {"PATH": "/usr/bin:/bin"}
+    run = prefix / "run"
+    run.mkdir()
+    files = f"--pidfile={run}/ovnnb_db.pid", f"--unixctl={run}/ovnnb_db.ctl", f"--remote=punix:{run}/ovnnb_db.sock"
+    directories = {f"OVS_{kind}DIR": str(run) for kind in ("RUN", "LOG", "DB")}
+    with subprocess.Popen([BIN / "ovsdb-server", database, *files], env=env | directories) as server:
+        try:
+            eventually((run / "ovnnb_db.sock").exists)
+            assert Node(LocalSystem(10), os.environ, {}).database_files == [str(database)]
+            doctor = [BIN / "pyovn", "doctor", "--json", "--timeout=30", f"--prefix={prefix}"]
+            checks = json.loads(subprocess.run(doctor, env=env, capture_output=True).stdout)["checks"]
+        finally:
+            server.terminate()
+    (fault,) = next(check["faults"] for check in checks if check["name"] == "replacements")
+    assert "OVN_Northbound is converted" in fault["problem"]
+    assert shlex.split(fault["fix"], comments=True) == ["pyovn", "replace", f"--prefix={prefix}", "schemas"]
+
+
+def test_doctor_refuses_a_prefix_without_an_installation(tmp_path):
+    done = subprocess.run([BIN / "pyovn", "doctor", f"--prefix={tmp_path}"], capture_output=True, text=True)
+    assert (done.returncode, done.stderr) == (2, f"pyovn doctor: found no installation of upstream in '{tmp_path}'\n")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 
 from pyovn.cli.doctor import MAX_TIMEOUT_S
@@ -14,7 +14,7 @@ from pyovn.cli.options import Option, Options, parse_options
 from pyovn.command_io.lab_shell import is_directed_to_lab
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
-from pyovn.diagnostics.tools.doctor.replaced import PREFIXES
+from pyovn.diagnostics.tools.doctor.replaced import PREFIXES, SCHEMAS
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.replacement import ReplacementError, steps
 from pyovn.replacement.files import State
@@ -28,7 +28,7 @@ southbound schema files, which ovn-northd includes. Without a PROGRAM, the comma
 OPTIONS
   --check             change nothing, and say whether each step is safe, in their order (default: all programs)
   --force             take a step in spite of the checks
-  --json              print the results as JSON
+  --json              print the results as JSON{}
   --prefix=DIR        the upstream installation (default: /usr/local, then /usr)
   -t, --timeout=SECS  wait this long for each answer of a daemon (default: 30)
   -h, --help          display this help message
@@ -40,13 +40,15 @@ usage: pyovn replace [OPTIONS] [PROGRAM...]
 
 Puts pyovn's daemon at the path of upstream's, and keeps the original. Upstream's packages, units and scripts stay.
 It refuses a step that would cause an outage. It restarts nothing, and prints the command that does.
-{_SHARED_USAGE}"""
+{_SHARED_USAGE.format("")}"""
+_KEEP_CHANGES = """
+  --keep-changes      with ovn-northd: convert the stopped databases to the older schemas, so no backup is needed"""
 RESTORE_USAGE = f"""\
 usage: pyovn restore [OPTIONS] [PROGRAM...]
 
 Undoes `pyovn replace`, and puts upstream's daemon back at its path.
 It refuses a step that would cause an outage. It restarts nothing, and prints the command that does.
-{_SHARED_USAGE}"""
+{_SHARED_USAGE.format(_KEEP_CHANGES)}"""
 OPTIONS = (
     Option("check"),
     Option("force"),
@@ -55,22 +57,23 @@ OPTIONS = (
     Option("timeout", "required", short="t"),
     Option("help", short="h"),
 )
+RESTORE_OPTIONS = (*OPTIONS, Option("keep-changes"))
 REFUSED = 1
 INCOMPLETE = 2
 TIMEOUT_S = 30
 
 
 def replace(words: list[str]) -> int:
-    return _main("replace", REPLACE_USAGE, words)
+    return _main("replace", REPLACE_USAGE, OPTIONS, words)
 
 
 def restore(words: list[str]) -> int:
-    return _main("restore", RESTORE_USAGE, words)
+    return _main("restore", RESTORE_USAGE, RESTORE_OPTIONS, words)
 
 
-def _main(verb: str, usage: str, words: list[str]) -> int:
+def _main(verb: str, usage: str, known: Sequence[Option], words: list[str]) -> int:
     try:
-        options = parse_options(words, OPTIONS)
+        options = parse_options(words, known)
         if "help" in options:
             sys.stdout.write(usage)
             return 0
@@ -105,9 +108,12 @@ def _run(verb: str, options: Options) -> int:
     to_pyovn = verb == "replace"
     installation = _installation(options)
     programs = steps.chosen(installation, options.operands, to_pyovn=to_pyovn)
+    keeps_changes = "keep-changes" in options
+    if keeps_changes and "ovn-northd" not in options.operands:
+        raise OptionError("--keep-changes needs the program ovn-northd")
 
     if "check" in options:
-        plan = Plan(steps.judged(installation, programs, to_pyovn=to_pyovn))
+        plan = Plan(steps.judged(installation, programs, to_pyovn=to_pyovn, keeps_changes=keeps_changes))
         _print(options, plan, _verdict_lines(plan))
         verdicts = {step.verdict for step in plan.steps}
         if steps.BLOCKED in verdicts:
@@ -116,7 +122,7 @@ def _run(verb: str, options: Options) -> int:
 
     if options.operands:
         with steps.exclusive(installation, programs):
-            plan = Plan(steps.judged(installation, programs, to_pyovn=to_pyovn))
+            plan = Plan(steps.judged(installation, programs, to_pyovn=to_pyovn, keeps_changes=keeps_changes))
             if "force" not in options and any(_is_refused(step, to_pyovn=to_pyovn) for step in plan.steps):
                 _print(options, plan, _verdict_lines(plan))
                 sys.stderr.write(f"pyovn {verb}: nothing was changed; --force overrides the checks\n")
@@ -124,7 +130,7 @@ def _run(verb: str, options: Options) -> int:
             if to_pyovn:
                 plan.backups = steps.replace(installation, programs)
             else:
-                steps.restore(installation, programs)
+                plan.backups = steps.restore(installation, programs, keeps_changes=keeps_changes)
         for step in plan.steps:
             step.state = installation.state(step.program)
     else:
@@ -136,7 +142,8 @@ def _run(verb: str, options: Options) -> int:
 
 def _is_refused(step: Step, *, to_pyovn: bool) -> bool:
     """A running daemon is not replaced unchecked. On the way back, the checks say which doubts are obstacles."""
-    if step.state is (State.REPLACED if to_pyovn else State.ORIGINAL):
+    # The schemas' step also concerns the databases, so it has work left even if its files are in place.
+    if step.state is (State.REPLACED if to_pyovn else State.ORIGINAL) and step.program != SCHEMAS:
         return any(isinstance(obstacle, Unsafe) for obstacle in step.obstacles)
     return bool(step.obstacles or (to_pyovn and step.running and step.not_checked))
 

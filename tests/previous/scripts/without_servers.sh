@@ -57,6 +57,10 @@ pyovn replace --prefix=upstream --force ovsdb-server
 pyovn restore --prefix=upstream --check --json --timeout=60
 pyovn restore --prefix=upstream --force ovsdb-server
 
+# restore with the changes, and doctor with a prefix, neither of which finds its files (since 26.3.12)
+pyovn restore --prefix=absent --keep-changes ovn-northd  # 2
+pyovn doctor --prefix=absent  # 2
+
 # sample, and undo with --nb (since 26.3.11)
 pyovn sample openstack
 pyovn undo --nb=nb.db --json

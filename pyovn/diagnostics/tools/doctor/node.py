@@ -109,7 +109,7 @@ def local_node(
 
 
 class Node:
-    """A host, a central node, or both. `options` may name the databases (`nb`, `sb`) and TLS files."""
+    """A host, a central node, or both. `options` may name the databases (`nb`, `sb`), TLS files and a `prefix`."""
 
     def __init__(self, system: System, env: Mapping[str, str], options: Mapping[str, str]) -> None:
         self.system = system
@@ -124,7 +124,8 @@ class Node:
         self._ovn_rundir = str(paths_of("ovn-", env).rundir).rstrip("/")
         self.ovn_directory = f"{paths_of('ovn-', env).sysconfdir}/ovn"
         self._database_directory = paths_of("ovn-", env).dbdir
-        self._switch_database_file = f"{ovs_paths(env).dbdir}/conf.db"
+        self.prefix = options.get("prefix", "")
+        """The place of the upstream installation, if the user has named it."""
         self._connections: dict[tuple[str, str], Fetch | CannotCheck] = {}
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
         self._outputs: dict[tuple[str, ...], str | CannotCheck] = {}
@@ -278,7 +279,15 @@ class Node:
         return f"{self._ovn_rundir}/{server}.ctl"
 
     def database_file(self, database: str) -> str:
-        return f"{self._database_directory}/{SERVERS[database]}.db"
+        return self._file_of(SERVERS[database], f"{self._database_directory}/{SERVERS[database]}.db")
+
+    @property
+    def _switch_database_file(self) -> str:
+        return self._file_of("ovsdb-server", f"{ovs_paths(self._env).dbdir}/conf.db")
+
+    def _file_of(self, server: str, default: str) -> str:
+        """The database file on a server's command line, or the default if the server does not run."""
+        return next((word for word in self.arguments(server) if word.startswith("/") and word.endswith(".db")), default)
 
     @cached_property
     def servers(self) -> dict[str, str]:
@@ -310,7 +319,7 @@ class Node:
 
     @cached_property
     def database_files(self) -> list[str]:
-        """The files of the local database servers, if they are at their default paths."""
+        """The files of the local database servers."""
         files = [self.database_file(database) for database in self.servers]
         if self.has_switch:
             files.append(self._switch_database_file)
