@@ -30,7 +30,9 @@ def test_fix_for_a_waiting_migration_requests_both_hosts():
     (fault,) = faults(lab, "node1")
     (problem,) = problems(lab)
     published = lab.must("node1", "ovn-sbctl get Chassis_Private node1 external_ids")
-    assert all("node2,node1" in text for text in (fault["fix"], problem["fix"], published))
+    assert "node2,node1" in fault["fix"] and "node2,node1" in problem["fix"]
+    # The command that a host publishes for earlier tools is built from the port's name alone, so it chooses no host.
+    assert "requested-chassis=CHASSIS" in published
     type_in(lab, f"node1# {fault['fix']}")
     assert pings(lab, "10.0.1.3") and problems(lab) == []
 
