@@ -6,7 +6,7 @@ Each finder fills in the fields that it knows, and the printers read only this t
 from __future__ import annotations
 
 from collections.abc import Iterable
-from enum import Enum
+from enum import Enum, IntEnum
 from typing import Any
 
 from pyovn.catalogue.fix import Fix, chained, line_of
@@ -23,6 +23,22 @@ class Fate(Enum):
     UNKNOWN = "the packets may be lost or arrive, whatever the logical flows say"
     UNMODELLED = "like UNKNOWN, but the twin can decide it"
     ARRIVES = "the packets have arrived in the twin"
+    ANSWERED = "a real packet has got its reply"
+
+
+class Strength(IntEnum):
+    """The order of evidence, the weakest first. Of two pieces about one loss, the stronger one heads the answer."""
+
+    ASSUMPTION = 1
+    """A loss that follows from an assumption about the outside: "machines outside cannot reply to 10.0.1.2"."""
+    SUSPECTS = 2
+    """Several possible causes, or none: "the cause is the physical network, or the target itself"."""
+    PLACE = 3
+    """One row, host or hop, but not its mistake: "the switch of n1 drops the probe"."""
+    CAUSE = 4
+    """A mistake: "left and right both have the address 10.0.1.12"."""
+    REPLY = 5
+    """The reply to a real packet, which refutes every loss before it."""
 
 
 class Row(Value, frozen=True):
@@ -82,10 +98,24 @@ class Fault(Value, frozen=True):
     """The key or value, if the only mistake is that this release does not know it."""
     is_warning: bool = False
     """Whether this can be normal, such as a row that has no effect yet. A warning changes no exit status."""
-    is_symptom: bool = False
-    """Whether it shows only that a daemon has not done its work. Its fix is the last resort."""
-    is_in_switch: bool = False
-    """Whether a host's switch loses probes, for a reason that they do not show."""
+    max_strength: Strength = Strength.CAUSE
+    """A lower value marks a fault that shows less than its row and its fix suggest. For example, a port that stays
+    unbound is only a symptom, and to restart ovn-controller is the last resort.
+    """
+
+    @property
+    def strength(self) -> Strength:
+        if self.fate is Fate.ANSWERED:
+            return Strength.REPLY
+        # The fix of a feature applies only after the twin has lost the packets.
+        has_fix = self.remedy and self.fate is not Fate.UNMODELLED
+        if has_fix or self.is_row_wrong:
+            shown = Strength.CAUSE
+        elif self.row or self.is_lost:
+            shown = Strength.PLACE
+        else:
+            shown = Strength.SUSPECTS
+        return min(shown, self.max_strength)
 
     @property
     def text(self) -> str:
@@ -124,6 +154,11 @@ class Fault(Value, frozen=True):
     @property
     def is_lost(self) -> bool:
         return self.fate is Fate.LOST
+
+
+def strongest(faults: Iterable[Fault]) -> Fault:
+    """The first of the faults that have the highest strength."""
+    return max(faults, key=lambda fault: fault.strength)
 
 
 def lost_if(is_certain: object) -> Fate:

@@ -38,9 +38,11 @@ def unclaimed(
     """
     names = sorted(host.name for host in hosts if runs_controller(host))
     known = f"the hosts are {some_of(names)}" if names else "no host is registered"
+    kind = Kind.UNCLAIMED_PORT
     if not wanted or is_registered(wanted, hosts):
         reason = f"but {known}" if set(names).isdisjoint(wanted) else "whose ovn-controller has not claimed it"
     else:
+        kind = Kind.ABSENT_HOST
         reason = f"which does not exist, or whose ovn-controller has been stopped; {known}"
         if was_up:
             fix = command(
@@ -53,7 +55,7 @@ def unclaimed(
             fix = fix.but(advice=f"only if the name is wrong; otherwise run {START_CONTROLLER} there")
             if not guesses_of([fix]) and not blanks_of([fix]):
                 fix = fix.but(guess="it is a guess that the name is wrong")
-    return fault_of(Kind.UNCLAIMED_PORT, f"{subject} {some_of(wanted)}, {reason}", column, fix)
+    return fault_of(kind, f"{subject} {some_of(wanted)}, {reason}", column, fix)
 
 
 class Gateway(NamedTuple):

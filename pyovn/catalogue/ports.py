@@ -10,7 +10,7 @@ from pyovn.catalogue.fault import Fault, Row, fault_of, lost_if
 from pyovn.catalogue.fix import Blank, Fix, Rebind, atom, command, nbctl
 from pyovn.catalogue.hosts import Host
 from pyovn.catalogue.kinds import Kind
-from pyovn.catalogue.placement import START_CONTROLLER, is_registered
+from pyovn.catalogue.placement import is_registered
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.logical.port_security import allows_source, entries_in_effect
@@ -36,9 +36,26 @@ class Port(NamedTuple):
     """Its name for messages, if that differs."""
     holder: str = ""
     """The UUID of the chassis that has bound it."""
+    type: str = ""
+    parent: str = ""
+    """For a container, the port of its VM."""
+    has_tag: bool = False
+
+    @property
+    def shown(self) -> str:
+        return self.title or self.name
+
+    @property
+    def requested(self) -> list[str]:
+        """The names in its `requested-chassis`."""
+        wanted = REQUESTED(self.options)
+        return wanted.split(",") if wanted else []
+
+    def column(self, name: str) -> Row:
+        return Row(TABLE, self.name, name, self.uuid)
 
     def fault(self, kind: Kind, predicate: str, column: str, fix: Fix) -> Fault:
-        return fault_of(kind, f"{self.title or self.name} {predicate}", Row(TABLE, self.name, column, self.uuid), fix)
+        return fault_of(kind, f"{self.shown} {predicate}", self.column(column), fix)
 
 
 def request_fix(port: str, chassis: str) -> Fix:
@@ -82,98 +99,12 @@ def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], pa
     return port.fault(Kind.REQUESTED_CHASSIS, predicate, "options", fix)
 
 
-def unplugged(port: Port, device: str = "", iface_id: str = "") -> Fault:
-    """The fault of a port that no host has claimed.
-
-    The databases do not show whether it has an interface. `device` is a local interface that seems meant for it, but
-    has another `iface_id`.
-    """
-    wanted = REQUESTED(port.options)
-    ids = _interface_ids(port)
-    if device:
-        predicate = (
-            f"{_unclaimed(port)}; its interface needs {_as_settings(ids)}, and interface {device} has "
-            f"{iface_id or 'no iface-id'}"
-        )
-        return port.fault(Kind.MISSING_INTERFACE, predicate, "name", interface_fix(device, ids))
-    predicate = f"{_unclaimed(port)}; its interface needs {_as_settings(ids)}"
-    if wanted:
-        predicate += "; if the VM runs on another host, requested-chassis is wrong"
-    host = wanted.partition(",")[0] or "its host"
-    fix = interface_fix(Blank("DEVICE"), ids).but(host=host, advice="if that is already set, run pyovn doctor there")
-    return port.fault(Kind.MISSING_INTERFACE, predicate, "name", fix)
-
-
-class Lagging(NamedTuple):
-    """A host that may be unable to claim ports."""
-
-    host: Host
-    is_cut_off: bool
-    """Whether it has no session with the southbound database. Otherwise it has only not applied the latest changes."""
-
-
-def on_lagging_host(port: Port, lagging: Iterable[Lagging]) -> Fault | None:
-    """The fault of a port that no host has claimed, if it may be on a host that is cut off or behind."""
-    wanted = REQUESTED(port.options)
-    possible = sorted(
-        (each for each in lagging if not wanted or is_registered(wanted.split(","), [each.host])),
-        key=lambda each: each.host.title,
-    )
-    if not possible:
-        return None
-    states = []
-    for is_cut_off, state in (
-        (True, "no session with the southbound database"),
-        (False, "not applied the latest changes"),
-    ):
-        if names := [each.host.title for each in possible if each.is_cut_off is is_cut_off]:
-            states.append(f"{some_of(names)} {'has' if len(names) == 1 else 'have'} {state}")
-    predicate = f"{_unclaimed(port)}, and {' and '.join(states)}"
-    if not wanted:
-        predicate += f"; on any other host, its interface needs {_as_settings(_interface_ids(port))}"
-    fix = command("pyovn", "doctor", host=some_of([each.host.title for each in possible]))
-    return port.fault(Kind.UNCLAIMED_PORT, predicate, "name", fix)
-
-
-def not_compiled(port: Port) -> Fault:
-    """The fault of a port that has no Port_Binding row."""
-    predicate = "is not in the southbound database, so no host can bind it; is ovn-northd running?"
-    return port.fault(Kind.UNCLAIMED_PORT, predicate, "name", command("pyovn", "doctor", host="the central node"))
-
-
-def _unclaimed(port: Port) -> str:
-    wanted = REQUESTED(port.options)
-    reason = f"its requested-chassis {wanted} has not claimed it" if wanted else "none has claimed it"
-    return f"is not bound to a host: {reason}"
-
-
-def _interface_ids(port: Port) -> dict[str, str]:
-    """The `external_ids` that the interface of a port needs."""
-    ids: dict[str, str] = {InterfaceIds.iface_id: port.name}
-    if version := SwitchPortOptions.iface_id_ver(port.options):
-        ids[InterfaceIds.iface_id_ver] = version
-    return ids
-
-
-def _as_settings(ids: Mapping[str, str]) -> str:
-    return " and ".join(f"external_ids:{key}={value}" for key, value in ids.items())
-
-
-def stranded(port: Port, *, is_lost: bool = True) -> Fault:
-    """The fault of a port that was in use when its chassis was removed."""
-    predicate = "is not bound to a host: its last host has been removed, or the ovn-controller there has been stopped"
-    fix = command(*START_CONTROLLER.split(), host="its host")
-    return Fault(
-        f"{port.title or port.name} {predicate}", Row(TABLE, port.name, "up", port.uuid), (fix,), lost_if(is_lost)
-    )
-
-
 def wrong_version(port: Port, device: str, ids: Mapping[str, str]) -> Fault | None:
     """The fault if the `external_ids` of a port's interface lack its `iface-id-ver`."""
     version = SwitchPortOptions.iface_id_ver(port.options)
     if version in ("", InterfaceIds.iface_id_ver(ids)):
         return None
-    sentence = f"{port.title or port.name} is not bound to a host: the iface-id-ver of {device} must be {version}"
+    sentence = f"{port.shown} is not bound to a host: the iface-id-ver of {device} must be {version}"
     fix = interface_fix(device, {InterfaceIds.iface_id_ver: version})
     return fault_of(Kind.INTERFACE_VERSION, sentence, Row("Interface", device, "external_ids"), fix)
 
@@ -225,8 +156,7 @@ def forbidden_virtual_ip(port: Port, parents: Mapping[str, tuple[str, ...]]) -> 
     if not words:
         return None
     sentence = (
-        f"the virtual port {port.title or port.name} is unusable: port_security of {', '.join(parents)} does not "
-        f"allow {address}"
+        f"the virtual port {port.shown} is unusable: port_security of {', '.join(parents)} does not allow {address}"
     )
     return fault_of(
         Kind.FORBIDDEN_VIRTUAL_IP, sentence, Row(TABLE, next(iter(parents)), "port_security"), nbctl(*words[1:])
@@ -301,6 +231,4 @@ def not_virtual(port: Port, address: str, users: Sequence[str]) -> Fault:
         f"has no VM; {some_of(users)} may use its address {address}, but get those packets only through a virtual port"
     )
     fix = virtual_port_fix(port.name, address, users)
-    return Fault(
-        f"{port.title or port.name} {predicate}", Row(TABLE, port.name, "type", port.uuid), (fix,), is_row_wrong=True
-    )
+    return Fault(f"{port.shown} {predicate}", Row(TABLE, port.name, "type", port.uuid), (fix,), is_row_wrong=True)

@@ -4,7 +4,19 @@ from ipaddress import ip_interface
 
 import pytest
 
-from pyovn.catalogue import acls, health_checks, hosts, links, neutron, placement, ports, releases, tunnels, upstream
+from pyovn.catalogue import (
+    acls,
+    binding,
+    health_checks,
+    hosts,
+    links,
+    neutron,
+    placement,
+    ports,
+    releases,
+    tunnels,
+    upstream,
+)
 from pyovn.catalogue.fault import Row
 from pyovn.catalogue.fix import line_of
 from pyovn.schemas import nb, sb
@@ -155,13 +167,20 @@ INTERFACE = "set Interface {} external_ids:iface-id=p"
     ],
 )
 def test_unplugged_port(options, device, command):
-    assert command_of(ports.unplugged(ports.Port("p", options), device)) == command
+    facts = binding.Facts([host("h1")])
+    facts.unnamed_interface = lambda port: binding.Unnamed(device) if device else None
+    assert command_of(binding.why_unbound(ports.Port("p", options), facts)) == command
 
 
-@pytest.mark.parametrize(("requested", "command"), [("", "doctor on h1"), ("h1", "doctor on h1"), ("h2", "")])
+@pytest.mark.parametrize(
+    ("requested", "command"),
+    [("", "doctor on h1"), ("h1", "doctor on h1"), ("h2", INTERFACE.format("DEVICE") + " on h2")],
+)
 def test_lagging_host_is_blamed_only_if_the_port_may_be_there(requested, command):
     port = ports.Port("p", {"requested-chassis": requested})
-    assert command_of(ports.on_lagging_host(port, [ports.Lagging(host("h1"), is_cut_off=True)])) == command
+    facts = binding.Facts([host("h1"), host("h2")])
+    facts.lagging_hosts = lambda: [binding.Lagging(host("h1"), is_cut_off=True)]
+    assert command_of(binding.why_unbound(port, facts)) == command
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pyovn.diagnostics.tools.policy.expectations import CheckResult
 
 MAX_CHANGES = 6
-_SENTENCES = ("source", "destination", "sentence", "effect", "fork_doubt", "claim", "forwarder", "doubt")
+_SENTENCES = ("source", "destination", "sentence", "effect", "fork_doubt", "claim", "forwarder")
 _LISTS = ("owner", "advice", "opens", "closes", "depends", "notes", "pipeline")
 """The fields of an `Answer` that have prose."""
 
@@ -41,11 +41,15 @@ def readable_answer(network: ReadNetwork, answer: Answer, *, everything: bool = 
     sentences = {field: getattr(answer, field) for field in _SENTENCES}
     lists = {field: getattr(answer, field) for field in _LISTS}
     texts = [*sentences.values(), *(text for lines in lists.values() for text in lines)]
+    if answer.reason:
+        texts.append(answer.reason.sentence)
     hops = [hop.name for hop in (*answer.way, *answer.back)]
     words = {*words_in(texts), *hops}
     names = directory_for(network, [*passed, *answer.ports_briefly, *filter(is_uuid, words)]).replacements(words)
     sentences = {field: renamed(text, names) for field, text in sentences.items()}
     lists = {field: tuple(renamed(text, names) for text in lines) for field, lines in lists.items()}
+    if answer.reason:
+        answer = replace(answer, reason=replace(answer.reason, sentence=renamed(answer.reason.sentence, names)))
     return replace(
         answer, way=_renamed_hops(answer.way, names), back=_renamed_hops(answer.back, names), **sentences, **lists
     )

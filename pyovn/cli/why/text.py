@@ -7,12 +7,12 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
-from pyovn.catalogue.fault import Row
+from pyovn.catalogue.fault import Row, Strength
 from pyovn.catalogue.fix import Fix, line_of, northbound_changes
 from pyovn.cli.why.scope import Section, scope_section, table_scope_section
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
-from pyovn.diagnostics.engine.explain.result import MAX_NAMES, OTHER_ZONE, Answer, Hop, Verdict
+from pyovn.diagnostics.engine.explain.result import MAX_NAMES, OTHER_ZONE, Answer, Hop, Verdict, notes_besides
 
 if TYPE_CHECKING:
     from pyovn.diagnostics.engine.explain.listing import TrafficLine, TrafficTable
@@ -32,8 +32,7 @@ _INTERNAL_FIELDS = (
     "fork_advice",
     "claim",
     "forwarder",
-    "doubt",
-    "is_observed",
+    "reason",
 )
 _PASSES = {True: "it passes", False: "it passes only sometimes", None: "it passes at least sometimes"}
 """The words for each value of `Answer.always`."""
@@ -92,9 +91,10 @@ def answer_lines(answer: Answer) -> Iterator[str]:
 
 def _headline(answer: Answer) -> str:
     """The text after the verdict. People ask because traffic fails, so it names a fault or the limit of a *yes*."""
-    if answer.verdict is Verdict.UNCONFIRMED and answer.doubt:
-        return answer.doubt
-    if not answer.reached or answer.is_observed:
+    if answer.verdict is Verdict.UNCONFIRMED and answer.reason:
+        return answer.reason.sentence
+    is_observed = answer.reason is not None and answer.reason.strength is Strength.REPLY
+    if not answer.reached or is_observed:
         return answer.sentence
     claim = answer.claim or f"according to the configuration, {answer.sentence}"
     return f"{claim}, if {answer.forwarder} passes the packets on" if answer.forwarder else claim
@@ -140,8 +140,8 @@ def _details(answer: Answer, *, has_headline: bool = False) -> Iterator[Section]
     yield "depends", answer.depends
     notes = [f"the path is incomplete: {gap}" for gap in answer.incomplete]
     notes += [note for note in answer.notes if note not in answer.incomplete]
-    if has_headline and answer.verdict is Verdict.UNCONFIRMED and answer.doubt:
-        notes = [f"according to the databases, {answer.sentence}", *(note for note in notes if note != answer.doubt)]
+    if has_headline and answer.verdict is Verdict.UNCONFIRMED and answer.reason:
+        notes = [f"according to the databases, {answer.sentence}", *notes_besides(answer.reason, notes)]
     yield "note", notes
 
     if removal := answer.suggestion:

@@ -16,11 +16,11 @@ from pyovn.logical.port_security import allows_source, entries_in_effect
 from pyovn.northd import topology
 from pyovn.northd.addresses import Network, number_of, parse_network
 from pyovn.northd.problems import neutron
-from pyovn.northd.problems.hosts import PORT, has_hosts, is_bound
+from pyovn.northd.problems.hosts import PORT, allowed_to_use, has_hosts, is_bound
 from pyovn.northd.problems.switch_ports import BY_ADDRESS
 from pyovn.northd.switch.dhcp import is_within
 from pyovn.query import Engine, some
-from pyovn.schemas.nb import NAT, LogicalRouter, LogicalSwitch, LogicalSwitchPort
+from pyovn.schemas.nb import NAT, LogicalRouter, LogicalSwitchPort
 
 
 def _problem(rule: NAT, column: str, fact: str, value: str) -> Fault:
@@ -143,17 +143,9 @@ def reserved_port(db: Engine, ref: str) -> Iterator[Fault]:
                 row
                 and not row.type
                 and not is_bound(db, name)
-                and (users := _listing(db, switch, internal.address, name))
+                and (users := allowed_to_use(db, switch, internal.address, name))
             ):
                 yield _not_virtual(rule, row, users)
-
-
-def _listing(db: Engine, switch: str, address: str, owner: str) -> list[str]:
-    """The bound ports of a switch, apart from `owner`, that have exactly this address in their port security."""
-    row = db.get(LogicalSwitch, switch)
-    ports = filter(None, (db.get(LogicalSwitchPort, ref) for ref in row.ports)) if row else ()
-    listing = [port.name for port in ports if any(address in entry.split() for entry in port.port_security)]
-    return sorted(name for name in listing if name != owner and is_bound(db, name))
 
 
 def _not_virtual(rule: NAT, row: LogicalSwitchPort, users: list[str]) -> Fault:

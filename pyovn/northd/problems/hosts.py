@@ -7,11 +7,12 @@ Hosts may join after the rows are written, and may leave for a while. So ovn-nor
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from difflib import get_close_matches
 from itertools import combinations
 from typing import Any
 
+from pyovn.catalogue.binding import Facts, Group, Lagging, SharedAddress, why_unbound
 from pyovn.catalogue.entries import with_member
 from pyovn.catalogue.fault import Fault, row_fault
 from pyovn.catalogue.fix import Blank, Fix, joined, nbctl, northbound_changes, setting_fix
@@ -27,13 +28,9 @@ from pyovn.catalogue.hosts import (
 from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.placement import GATEWAYS, changed_hostname, half_claimed, not_claimed
 from pyovn.catalogue.ports import (
-    Lagging,
     Port,
-    not_compiled,
-    on_lagging_host,
     request_fix,
     requested_elsewhere,
-    unplugged,
     without_remote_host,
 )
 from pyovn.catalogue.releases import (
@@ -44,7 +41,7 @@ from pyovn.catalogue.releases import (
     outdated_controllers,
     upgrade_fix,
 )
-from pyovn.catalogue.reports import decode
+from pyovn.catalogue.reports import decode, unbound_ports
 from pyovn.catalogue.tunnels import (
     families,
     large_datapath_key,
@@ -62,11 +59,13 @@ from pyovn.packet.address_list import canonical_ip, is_loopback, is_unicast
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.nb import (
+    NAT,
     GatewayChassis,
     HAChassis,
     HAChassisGroup,
     LogicalRouter,
     LogicalRouterPort,
+    LogicalSwitch,
     LogicalSwitchPort,
     NBGlobal,
 )
@@ -359,11 +358,89 @@ def _lagging_hosts(db: Engine) -> tuple[Lagging, ...]:
     return tuple(lagging)
 
 
-def unclaimed_port(db: Engine, port: Port) -> Fault:
-    """The fault of a VM's port that no host has claimed."""
-    if _binding(db, port.name) is None:
-        return not_compiled(port)
-    return on_lagging_host(port, _lagging_hosts(db)) or unplugged(port)
+@query
+def _reporters(db: Engine) -> dict[str, tuple[str, ...]]:
+    """The names of the chassis which report that they cannot bind a port, by the name of the port."""
+    found: dict[str, tuple[str, ...]] = {}
+    for row in filter(None, (db.get(sb.ChassisPrivate, ref) for ref in db.every(sb.ChassisPrivate))):
+        for port in unbound_ports(row.external_ids):
+            found[port] = tuple(sorted((*found.get(port, ()), row.name)))
+    return found
+
+
+class _RowFacts(Facts):
+    """The facts that the rows have about one port without a host."""
+
+    def __init__(self, db: Engine, row: LogicalSwitchPort) -> None:
+        super().__init__(sorted(all_hosts(db).values(), key=lambda host: host.name))
+        self._db = db
+        self._row = row
+        self._binding = _binding(db, row.name)
+
+    def is_compiled(self, port: Port) -> bool:
+        return self._binding is not None
+
+    def is_still_up(self, port: Port) -> bool:
+        return bool(self._binding and self._binding.up)
+
+    def additional_hosts(self, port: Port) -> Sequence[str]:
+        return self._binding.additional_chassis if self._binding else ()
+
+    def requests(self, name: str) -> int:
+        return len(_REQUESTS(self._db, name))
+
+    def lagging_hosts(self) -> Sequence[Lagging]:
+        return _lagging_hosts(self._db)
+
+    def hosts_with_interface(self, port: Port) -> Sequence[Host]:
+        names = _reporters(self._db).get(port.name, ())
+        return [host for host in self.hosts if host.name in names]
+
+    def _floating_ips(self) -> list[str]:
+        """The addresses of the port to which a NAT rule leads."""
+        words = " ".join(self._binding.mac if self._binding else ()).split()
+        return [word for word in words if self._db.find(NAT, "logical_ip", word)]
+
+    def has_floating_ip(self, port: Port) -> bool:
+        return bool(self._floating_ips())
+
+    def shared_address(self, port: Port) -> SharedAddress | None:
+        # To search the whole switch for each unbound port would be too slow.
+        switch = topology.switch_of(self._db, self._row.uuid)
+        for address in self._floating_ips():
+            if switch and (users := allowed_to_use(self._db, switch, address, port.name)):
+                return SharedAddress(address, users)
+        return None
+
+    def chassis_group(self, port: Port) -> Group | None:
+        row = self._db.get(HAChassisGroup, self._row.ha_chassis_group) if self._row.ha_chassis_group else None
+        if row is None:
+            return None
+        members = filter(None, (self._db.get(HAChassis, ref) for ref in row.ha_chassis))
+        return Group(row.name, sorted(member.chassis_name for member in members))
+
+
+def unclaimed_port(db: Engine, row: LogicalSwitchPort) -> Iterator[Fault]:
+    """Reports why a port has no host, unless `renamed` does so for all ports of that host."""
+    if not has_hosts(db) or is_bound(db, row.name) or row.enabled is False:
+        return
+    fault = why_unbound(Port(row.name, row.options, title="the port", type=row.type), _RowFacts(db, row))
+    if fault and fault.kind is not Kind.CHANGED_HOSTNAME:
+        yield fault
+
+
+def external_port(db: Engine, ref: str) -> Iterator[Fault]:
+    """Reports an external port whose HA chassis group is missing or empty. `group` reports a wrong member."""
+    if row := db.get(LogicalSwitchPort, ref):
+        yield from (fault for fault in unclaimed_port(db, row) if fault.kind is Kind.EXTERNAL_PORT)
+
+
+def allowed_to_use(db: Engine, switch: str, address: str, owner: str) -> list[str]:
+    """The bound ports of a switch, apart from `owner`, that have exactly this address in their port security."""
+    row = db.get(LogicalSwitch, switch)
+    ports = filter(None, (db.get(LogicalSwitchPort, ref) for ref in row.ports)) if row else ()
+    listing = [port.name for port in ports if any(address in entry.split() for entry in port.port_security)]
+    return sorted(name for name in listing if name != owner and is_bound(db, name))
 
 
 def reported(db: Engine, ref: str) -> Iterator[Fault]:
@@ -552,6 +629,7 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Fault]]], ...] = (
     (some(LogicalRouter, lambda row: RouterOptions.chassis in row.options), gateway_router),
     (HAChassisGroup, group),
     (_REQUESTING, requested),
+    (some(LogicalSwitchPort, lambda row: row.type == "external"), external_port),
     (_REQUESTS, lambda db, name: iter(renamed(db, name))),
     (sb.DatapathBinding, missing_tunnels),
     (some(sb.PortBinding, lambda row: row.type in GATEWAYS and bool(row.chassis)), gateway_mapping),

@@ -13,14 +13,8 @@ from typing import Any
 from pyovn.catalogue.entries import address_fix
 from pyovn.catalogue.fault import Fault, row_fault
 from pyovn.catalogue.fix import Blank, nbctl
-from pyovn.catalogue.placement import lacks_host
-from pyovn.catalogue.ports import Port, stranded
 from pyovn.northd import topology
 from pyovn.northd.problems.hosts import (
-    all_hosts,
-    awaits_renamed_host,
-    bindings_with,
-    by_chassis_name,
     has_hosts,
     is_bound,
     unclaimed_port,
@@ -63,17 +57,7 @@ def machine(db: Engine, ref: str) -> Iterator[Fault]:
             "is disabled, although its VM is attached to a host",
             nbctl("lsp-set-enabled", row.name, "enabled"),
         )
-    elif row.enabled is not False and not is_bound(db, row.name) and not awaits_renamed_host(db, row.name):
-        port = Port(row.name, row.options, title="the port")
-        yield by_chassis_name(db, stranded(port) if _has_lost_host(db, row.name) else unclaimed_port(db, port))
-
-
-def _has_lost_host(db: Engine, name: str) -> bool:
-    """A port that is released is marked as down. One whose chassis is removed stays up."""
-    return any(
-        row.up and lacks_host(row.options, list(all_hosts(db).values()))
-        for row in bindings_with(db, "logical_port", name)
-    )
+    yield from unclaimed_port(db, row)
 
 
 def unassigned(db: Engine, ref: str) -> Iterator[Fault]:

@@ -73,16 +73,20 @@ def probe(net, words, host="n1"):
     return done.status, done.out + done.err
 
 
-def while_waiting(net, command, *, waiter, sender, sent=""):
+def while_waiting(net, command, *, waiter, sender="", sent="", send=None):
     """The outcome of a command on a host that waits for a probe.
 
-    The sender's host runs it, or the line `sent`, as soon as the other one captures.
+    The sender's host runs it, or the line `sent`, as soon as the other one captures. The function `send` replaces
+    that.
     """
     frames = NodeCapture.frames
 
     def send_first(capture, wait_s):
         NodeCapture.frames = frames
-        net.sh(sender, sent or command)
+        if send:
+            send()
+        else:
+            net.sh(sender, sent or command)
         return frames(capture, wait_s)
 
     with patch.object(NodeCapture, "frames", send_first):

@@ -8,8 +8,8 @@ from random import Random
 import pytest
 
 from tests.diagnostics.probe.benchmark.__main__ import CAUSE, HOP, PATHS, examine_healthy, run_fault
-from tests.diagnostics.probe.benchmark.faults import FAULTS, HOSTS
-from tests.diagnostics.probe.benchmark.site import GUEST, Site, Traffic
+from tests.diagnostics.probe.benchmark.faults import FAULTS, HOSTS, firewall
+from tests.diagnostics.probe.benchmark.site import GUEST, VMS, Site, Traffic
 from tests.integration import needs
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
@@ -57,7 +57,19 @@ def test_healthy_network_raises_no_alarm(site):
     ],
 )
 def test_why_locates_a_fault(site, kind, result):
-    assert run_fault(site, kind, Random(0), "")["result"] == result
+    record = run_fault(site, kind, Random(0), "")
+    assert record["result"] == result and not record["less_specific"]
+
+
+@pytest.mark.parametrize("action", ["reject with icmpx admin-prohibited", "reject with tcp reset"])
+def test_chain_of_this_host_that_rejects_a_connection_is_named(site, action):
+    add_chain, delete_chain = firewall("input", f"iifname ovn0 tcp dport 80 {action}")
+    site.run("n1", add_chain)
+    try:
+        answer = site.probe(Traffic("vm1", VMS["node"].addresses[0], "tcp/80"))
+    finally:
+        site.run("n1", delete_chain)
+    assert "the chain input of the nftables table inet guard" in answer["sentence"], answer
 
 
 @pytest.mark.parametrize("kind", ["icmp", "tcp/80"])

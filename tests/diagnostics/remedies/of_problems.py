@@ -45,6 +45,10 @@ def only(table: str, condition: str = "") -> str:
     return f"$(ovn-nbctl --bare --columns=_uuid find {table} {condition})"
 
 
+METAL = "ha-chassis-group-add metal -- ha-chassis-group-add-chassis metal node1 1"
+EXTERNAL = f"lsp-add outside bm -- lsp-set-addresses bm '{MAC} 172.16.0.9' -- {PORT} bm type=external"
+
+
 def child(table: str, columns: str, parent: str) -> str:
     """The commands that create a row, and add it to a column of its parent."""
     return f"-- --id=@new create {table} {columns} -- add {parent} @new"
@@ -181,6 +185,18 @@ _SWITCH_PORTS = {
         "spare: the port is not bound",
         "DEVICE=vm3",
         on="node2",
+    ),
+    "unfinished migration": _case(
+        "lsp-set-options vm3 requested-chassis=node1,node2 activation-strategy=rarp", "unfinished migration"
+    ),
+    "external port without a group": _case(
+        EXTERNAL, "without an HA chassis group", f"'GROUP={only('HA_Chassis_Group', 'name=metal')}'", METAL
+    ),
+    "external port with an empty group": _case(
+        "ha-chassis-group-remove-chassis metal node1",
+        "has no member",
+        "HOST=node1",
+        f"{METAL}\n{EXTERNAL} ha_chassis_group={only('HA_Chassis_Group', 'name=metal')}",
     ),
 }
 _SWITCHES = {

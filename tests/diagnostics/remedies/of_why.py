@@ -5,7 +5,9 @@ from __future__ import annotations
 from tests.diagnostics.remedies.of_problems import (
     BALANCER,
     DHCP,
+    EXTERNAL,
     MAC,
+    METAL,
     NEIGHBOR_ROUTER,
     PORT,
     ROUTER_PORT,
@@ -328,6 +330,39 @@ _FURTHER = {
         setup=f"{DHCP}\nset DHCP_Options {only('DHCP_Options')} options:dns_server=10.0.2.2",
     ),
     "no DHCP options": Case("", "why vm1 dhcp", "no DHCPv4 options", setup=DHCP),
+    "DHCP options that no port uses": Case(
+        "lsp-set-dhcpv4-options vm3",
+        "why vm3 dhcp",
+        "no port uses",
+        setup=f"{DHCP}\nlsp-add-localnet-port web web-ln physnet1 -- set Logical_Switch_Port web-ln tag_request=7",
+    ),
+    "external port on an unknown host": Case(
+        "ha-chassis-group-remove-chassis metal node1 -- ha-chassis-group-add-chassis metal node7 1",
+        "why bm vm1",
+        "is assigned to node7",
+        "HOST=node1",
+        f"{METAL}\n{EXTERNAL} ha_chassis_group={only('HA_Chassis_Group', 'name=metal')}",
+    ),
+    "external port on a paused host": Case(
+        f"{METAL}\nnode1# ovn-appctl -t ovn-controller debug/pause\n"
+        f"{EXTERNAL} ha_chassis_group={only('HA_Chassis_Group', 'name=metal')}",
+        "why bm vm1",
+        "has not claimed it",
+        then="node1# ovn-appctl -t ovn-controller debug/resume",
+    ),
+    "unplugged port that requests an unknown host": Case(
+        "node2# ovs-vsctl remove Interface vm3 external_ids iface-id\nlsp-set-options vm3 requested-chassis=node7",
+        "why vm1 vm3",
+        "which does not exist",
+        then="node2# ovs-vsctl set Interface vm3 external_ids:iface-id=vm3",
+    ),
+    "interface that its host cannot use": Case(
+        "node2# ovs-vsctl remove Interface vm3 external_ids iface-id\nlsp-set-options vm3 iface-id-ver=2\n"
+        "node2# ovs-vsctl set Interface vm3 external_ids:iface-id=vm3",
+        "why vm1 vm3",
+        "although it has an interface on node2",
+        then="node2# ovs-vsctl set Interface vm3 external_ids:iface-id-ver=2",
+    ),
     "ACL against DHCP": Case("acl-add web from-lport 9 udp drop", "why vm3 dhcp", "drops", setup=DHCP),
     "ACL against DNS": Case(
         "acl-add web from-lport 9 udp.dst==53 drop",

@@ -12,9 +12,9 @@ from collections.abc import Iterable
 from itertools import pairwise
 from shlex import quote
 
+from pyovn.catalogue.binding import Lagging
 from pyovn.catalogue.hosts import runs_controller
 from pyovn.catalogue.placement import GATEWAYS, lacks_host
-from pyovn.catalogue.ports import Lagging
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.reach.values import HOST

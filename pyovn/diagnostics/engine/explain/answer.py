@@ -15,12 +15,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 from typing import NamedTuple, TypeVar
 
-from pyovn.catalogue.fault import Fate, Fault
+from pyovn.catalogue.fault import Fate, Fault, Strength
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.comparison.on_path import out_of_step, out_of_step_ahead, out_of_step_near
 from pyovn.diagnostics.engine.explain.causes.deleted_ports import deleted_port, orphaned_interface
 from pyovn.diagnostics.engine.explain.causes.machines import duplicate_addresses
-from pyovn.diagnostics.engine.explain.causes.ordered import causes
+from pyovn.diagnostics.engine.explain.causes.ordered import causes, is_forbidden
 from pyovn.diagnostics.engine.explain.causes.owners import with_safe_fix
 from pyovn.diagnostics.engine.explain.depends import (
     assumed_forwarder,
@@ -449,12 +449,14 @@ def _negative_answer(path: Path) -> Answer:
         loss_by_row.setdefault(loss.row or loss.sentence, loss)
     losses = loss_by_row.values()
 
-    answer = replace(_answer_with_path(question), notes=tuple(notes(question)))
+    answer = judged(replace(_answer_with_path(question), notes=tuple(notes(question))), losses)
+    cause = answer.reason
+    assert cause is not None
     if path.verdict is NO:
         answer = replace(answer, depends=tuple(assumed_routes(question)))
-    answer = judged(answer, losses)
-    deciding = next(loss for loss in losses if loss.sentence == answer.sentence)
-    return with_leads(question, answer, deciding)
+    if answer.depends and not is_forbidden(question, cause):
+        answer = replace(answer, reason=replace(cause, max_strength=Strength.ASSUMPTION))
+    return with_leads(question, answer, cause)
 
 
 def _answer_with_path(question: Question) -> Answer:

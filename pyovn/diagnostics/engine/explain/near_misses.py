@@ -10,22 +10,20 @@ from pyovn.catalogue.upstream import Difference, optional_groups
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.engine.explain.causes.owners import cloud_on_path
 from pyovn.diagnostics.engine.explain.causes.permissions import AttachedAcl, acl_behind
+from pyovn.diagnostics.engine.explain.conditions import holds
 from pyovn.diagnostics.engine.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.reach.conjuncts import conjuncts
 from pyovn.diagnostics.engine.reach.flows import tables_in
-from pyovn.diagnostics.engine.reach.matches import empty_groups, match_predicate
-from pyovn.diagnostics.engine.reach.packets import PacketSet
-from pyovn.diagnostics.engine.reach.values import HOST, INPORT, OUTPORT
+from pyovn.diagnostics.engine.reach.matches import empty_groups
+from pyovn.diagnostics.engine.reach.values import INPORT, OUTPORT
 from pyovn.diagnostics.model.clouds.cloud import ids_of, port_groups
 from pyovn.diagnostics.model.clouds.known import describe
 from pyovn.diagnostics.model.endpoints.lookup import INTERNET
 from pyovn.diagnostics.model.network.hosts import may_run_upstream
 from pyovn.diagnostics.model.network.stages import ACL_ACTION, ACL_EVAL, decides_to_drop
-from pyovn.diagnostics.model.network.view import ANY_HOST
 from pyovn.diagnostics.model.network.words import called
 from pyovn.logical.expression import Compare
-from pyovn.logical.tables import Pipeline
 from pyovn.logical.uses import match_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
@@ -213,15 +211,6 @@ def _searched_groups(question: Question, step: TraceStep, named: list[str]) -> I
             else f"the port groups {some_of(names)}, each of which does"
         )
         yield f"{called(port)} is also in {groups} not allow it"
-
-
-def holds(question: Question, leg: Leg, step: TraceStep, condition: str, *, on_one_host: bool = False) -> bool:
-    """Whether the packet of a step meets a condition."""
-    packets = PacketSet(step.datapath, list(step.packet), leg.journey.sent.boxes if leg.journey else [])
-    packets.pipeline = Pipeline.INGRESS if step.is_ingress else Pipeline.EGRESS
-    if on_one_host:
-        packets.fields[HOST] = ANY_HOST
-    return bool(match_predicate(condition)(question.network, packets, packets.boxes)[0])
 
 
 def _by_port_group(question: Question, leg: Leg, step: TraceStep, condition: str) -> str:

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pyovn.catalogue.fault import Fate, Fault
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.hosts import host_faults
-from pyovn.diagnostics.engine.explain.causes.machines import port_faults
+from pyovn.diagnostics.engine.explain.causes.machines import binding_fault, port_faults
 from pyovn.diagnostics.engine.explain.causes.outside import unknown_outside
 from pyovn.diagnostics.engine.explain.causes.owners import with_safe_fix
 from pyovn.diagnostics.engine.explain.question import Question
@@ -65,8 +65,18 @@ def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Fa
     answer = replace(answer, way=(), back=(), depends=(), tunnels=(), uplinks=())
     if worst.is_open:
         return judged(answer, [Fault(f"{answer.source} reaches {answer.destination}", fate=Fate.ARRIVES)])
+    return with_safe_fix(attempts[0], judged(answer, [_loss(attempts[0], worst, features)]))
+
+
+def _loss(question: Question, outcome: Outcome, features: Sequence[Fault]) -> Fault:
+    """The evidence that the twin has lost a packet, with the row and the fix of the most likely cause."""
+    if outcome.traces[-1].unresolved is not None:
+        # Only the host of an external port answers its requests for a router's MAC address.
+        for end in (question.start, question.goal):
+            if end.port and end.port.kind == "external" and (cause := binding_fault(question, end.port)):
+                return replace(cause, sentence=f"{cause.sentence}; as a result, {_failure(outcome)}")
     blamed = max(features, key=lambda each: bool(each.remedy))
-    return with_safe_fix(attempts[0], judged(answer, [Fault(_failure(worst), blamed.row, blamed.remedy)]))
+    return Fault(_failure(outcome), blamed.row, blamed.remedy)
 
 
 def _beyond_pipeline(attempts: Sequence[Question]) -> str:

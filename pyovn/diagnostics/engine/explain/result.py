@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from enum import Enum
 
-from pyovn.catalogue.fault import Fault, Row
+from pyovn.catalogue.fault import Fault, Row, Strength
 from pyovn.catalogue.fix import Fix, blanks_of, guesses_of, is_certain, is_testable
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
@@ -190,12 +191,11 @@ class Answer(Value, frozen=True):
     """For a *yes*, the sentence as a statement about the configuration. Not in the JSON output."""
     forwarder: str = ""
     """For a *yes*, the machine that is only assumed to forward the packets. Not in the JSON output."""
-    doubt: str = ""
-    """The most specific reason why the answer is *unknown*, although the databases let the traffic pass. Not in the
-    JSON output, whose notes have it.
+    reason: Fault | None = None
+    """The evidence that heads the answer; None for a *yes* that rests on the databases alone. Not in the JSON output.
+
+    If the verdict is `UNCONFIRMED`, this is the strongest doubt, while `sentence` still says that the traffic passes.
     """
-    is_observed: bool = False
-    """Whether a real packet has got its reply. Not in the JSON output."""
 
     def continued(self, text: str) -> Answer:
         """The *yes* with an addition to its sentence."""
@@ -205,6 +205,11 @@ class Answer(Value, frozen=True):
     def reached(self) -> bool:
         """Whether the packet arrives and its reply returns, according to the databases. A *yes* needs `certain` too."""
         return self.verdict.reached
+
+    @property
+    def rests_on_assumption(self) -> bool:
+        """Whether a loss follows from an assumption about the outside, which a real packet can refute."""
+        return self.reason is not None and self.reason.strength is Strength.ASSUMPTION
 
     @property
     def needs_copy(self) -> bool:
@@ -239,3 +244,9 @@ class Answer(Value, frozen=True):
     def certain(self) -> bool:
         """False if the answer is *unknown*."""
         return self.verdict.certain
+
+
+def notes_besides(reason: Fault, notes: Iterable[str]) -> tuple[str, ...]:
+    """The notes of an answer that begins with `reason`. Several finders can yield one line, which is printed once."""
+    _, *others = dict.fromkeys([reason.sentence, *notes])
+    return tuple(others)

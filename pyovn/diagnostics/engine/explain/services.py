@@ -10,7 +10,8 @@ from pyovn.catalogue.fix import Blank, Guess, nbctl
 from pyovn.catalogue.neutron import is_of_network, left_out_of_dhcp
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.answer import decide
-from pyovn.diagnostics.engine.explain.causes.machines import is_plugged_here, port_faults
+from pyovn.diagnostics.engine.explain.binding_facts import is_plugged_here
+from pyovn.diagnostics.engine.explain.causes.machines import port_faults
 from pyovn.diagnostics.engine.explain.causes.owners import cloud_on_path, with_safe_fix
 from pyovn.diagnostics.engine.explain.causes.permissions import AttachedAcl, acl_above, acl_behind, refused_address
 from pyovn.diagnostics.engine.explain.dhcp import DHCP_REQUESTS
@@ -178,8 +179,14 @@ def _without_options(question: Question, port: LogicalPort, address: str, row: R
     ipv6 = ":" in address
     version = "v6" if ipv6 else "v4"
     fact = f"{called(port)} has no DHCP{version} options"
+    need = EnableDhcp(port, address)
+    unused = _unused_options(question, address)
     if _may_have_other_server(question, port):
-        return Fault(f"{fact}, so only a server outside OVN can answer it", row, fate=Fate.PERHAPS_LOST)
+        fault = Fault(f"{fact}, so only a server outside OVN can answer it", row, fate=Fate.PERHAPS_LOST)
+        if unused is None:
+            return fault
+        fix = nbctl(f"lsp-set-dhcp{version}-options", port.name, _as_unused(unused), need=need)
+        return replace(fault, sentence=f"{fault.sentence}; no port uses the options for {unused.cidr}", remedy=(fix,))
 
     used = (_options(question, each, ipv6=ipv6) for each in question.network.ports(port.datapath, ""))
     of_neighbor = next((each.uuid for each in used if each and is_within(address, each.cidr)), None)
@@ -196,8 +203,24 @@ def _without_options(question: Question, port: LogicalPort, address: str, row: R
     fitting: str = Blank("OPTIONS")
     if of_neighbor:
         fitting = Guess(of_neighbor, "OPTIONS", "other ports of the subnet use these options")
-    fix = nbctl(f"lsp-set-dhcp{version}-options", port.name, fitting, need=EnableDhcp(port, address))
-    return Fault(fact, row, (fix,))
+    elif unused:
+        fitting = _as_unused(unused)
+    return Fault(fact, row, (nbctl(f"lsp-set-dhcp{version}-options", port.name, fitting, need=need),))
+
+
+def _unused_options(question: Question, address: str) -> nb.DHCPOptions | None:
+    """The options for the subnet of an address that no port uses, and that belong to no cloud."""
+    column = "dhcpv6_options" if ":" in address else "dhcpv4_options"
+    for row in question.northbound.where(nb.DHCPOptions, columns="cidr external_ids"):
+        if row.external_ids or not is_within(address, row.cidr):
+            continue
+        if not question.northbound.where(nb.LogicalSwitchPort, column, row.uuid, columns=""):
+            return row
+    return None
+
+
+def _as_unused(options: nb.DHCPOptions) -> Guess:
+    return Guess(options.uuid, "OPTIONS", f"these options are for {options.cidr}, and no port uses them")
 
 
 def _losses(

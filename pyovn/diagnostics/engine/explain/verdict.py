@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from pyovn.catalogue.fault import Fate, Fault
+from pyovn.catalogue.fault import Fate, Fault, strongest
 from pyovn.core.value import replace
-from pyovn.diagnostics.engine.explain.result import Answer, Verdict
+from pyovn.diagnostics.engine.explain.result import Answer, Verdict, notes_besides
 
 YES = Verdict.YES
 UNCONFIRMED = Verdict.UNCONFIRMED
@@ -63,12 +63,12 @@ def judged(answer: Answer, evidence: Iterable[Fault]) -> Answer:
     deciding: Fault | None = None
     notes = list[str]()
     missing = list(answer.missing)
-    doubt = answer.doubt
+    doubts = [answer.reason] if answer.reason and answer.verdict is UNCONFIRMED else []
     for item in evidence:
         previous_verdict = verdict
         verdict = verdict_after([item], verdict)
-        if verdict is UNCONFIRMED and previous_verdict is not UNCONFIRMED:
-            doubt = item.sentence
+        if verdict is UNCONFIRMED:
+            doubts.append(item)
         if verdict is previous_verdict or verdict is UNCONFIRMED:
             notes.append(item.sentence)
         else:
@@ -81,14 +81,15 @@ def judged(answer: Answer, evidence: Iterable[Fault]) -> Answer:
         if item.is_about_fork and not answer.fork_doubt:
             answer = replace(answer, fork_doubt=item.evidence, fork_advice=item.advice)
 
-    answer = replace(answer, verdict=verdict, missing=tuple(dict.fromkeys(missing)), doubt=doubt)
+    reason = strongest(doubts) if verdict is UNCONFIRMED and doubts else deciding or answer.reason
+    answer = replace(answer, verdict=verdict, reason=reason, missing=tuple(dict.fromkeys(missing)))
     if deciding is None:
         return replace(answer, notes=tuple(dict.fromkeys([*answer.notes, *notes])))
 
-    other_notes = [note for note in dict.fromkeys([*notes, *answer.notes]) if note != deciding.sentence]
+    other_notes = notes_besides(deciding, [*notes, *answer.notes])
     # A fix is of no use for packets that the evidence does not even show to be lost.
     remedy = deciding.remedy if deciding.fate in (Fate.LOST, Fate.PERHAPS_LOST) else ()
-    answer = replace(answer, sentence=deciding.sentence, row=deciding.row, remedy=remedy, notes=tuple(other_notes))
+    answer = replace(answer, sentence=deciding.sentence, row=deciding.row, remedy=remedy, notes=other_notes)
     answer = replace(answer, claim="", forwarder="")
     # These fields described the fix of the overturned answer.
     return replace(answer, owner=(), advice=(), effect="", opens=(), closes=(), changes=(), suggestion=None, leads=None)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fault import Fault, Strength
 from pyovn.catalogue.fix import Fix, as_seen_on, command
 from pyovn.core.value import replace
 from pyovn.diagnostics.tools.doctor.system import THIS_HOST, CannotCheck, Denied
@@ -33,7 +33,11 @@ def host_note(sentence: str, evidence: str, fix: Fix, port: str = "") -> Fault:
 
 def symptom(sentence: str, evidence: str, fix: Fix) -> Fault:
     """The sign that a daemon has not done its work. Another fault may name the cause."""
-    return Fault(sentence, remedy=(fix,), evidence=evidence, is_symptom=True)
+    return Fault(sentence, remedy=(fix,), evidence=evidence, max_strength=Strength.PLACE)
+
+
+def is_symptom(fault: Fault) -> bool:
+    return fault.max_strength < Strength.CAUSE
 
 
 def from_catalogue(fault: Fault, evidence: str, port: str = "") -> Fault:
@@ -51,4 +55,4 @@ def from_probe(fault: Fault, *, port: str = "", peer: str = "") -> Fault:
 
 def are_only_symptoms(faults: Iterable[Fault]) -> bool:
     """Whether there are faults, and none of them names a cause."""
-    return {fault.is_symptom for fault in faults} == {True}
+    return {is_symptom(fault) for fault in faults} == {True}

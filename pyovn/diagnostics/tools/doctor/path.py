@@ -11,9 +11,10 @@ from typing import NamedTuple
 from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.catalogue.fix import labelled
 from pyovn.core.value import replace
-from pyovn.diagnostics.engine.explain.result import Answer, Hop
+from pyovn.diagnostics.engine.explain.result import Answer, Hop, notes_besides
 from pyovn.diagnostics.engine.explain.verdict import judged
 from pyovn.diagnostics.tools.doctor.daemons import local_northd
+from pyovn.diagnostics.tools.doctor.findings import is_symptom
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.services import with_own_service
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
@@ -176,24 +177,24 @@ def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
         if fault not in relevant and (_breaks_tunnel(answer, fault) or _is_unclaimed(answer, fault))
     ]
     # Without ovn-northd, the hosts still forward as the southbound database says.
-    notes = (f"{fault.finding.sentence}: {labelled(fault.finding.fix)}" for fault in relevant if not fault.host)
-    on_host = sorted((fault for fault in relevant if fault.host), key=lambda fault: fault.finding.is_symptom)
+    of_northd = (f"{fault.finding.sentence}: {labelled(fault.finding.fix)}" for fault in relevant if not fault.host)
+    on_host = sorted((fault for fault in relevant if fault.host), key=lambda fault: is_symptom(fault.finding))
     evidence = list(_as_evidence(on_host))
-    answer = replace(answer, notes=(*answer.notes, *notes))
+    answer = replace(answer, notes=(*answer.notes, *of_northd))
     if not on_host or not (answer.reached or _is_tunnel_down(answer) or _is_unclaimed(answer, on_host[0])):
         return judged(answer, evidence)
 
     # The databases show at most that this host is silent, and its own checks show why.
     cause = on_host[0]
     sentence = f"on {cause.host}, {cause.finding.sentence}"
-    found = judged(answer, [replace(evidence[0], sentence=sentence), *evidence[1:]])
+    own_evidence = replace(evidence[0], sentence=sentence)
+    found = judged(answer, [own_evidence, *evidence[1:]])
     found = replace(found, row=Row("Chassis", cause.host, ""), remedy=cause.finding.remedy, leads=None, passes="")
+    reason = replace(cause.finding, sentence=sentence, row=found.row)
     if found.reached:
-        return replace(found, doubt=sentence)
-    other_notes = [note for note in found.notes if note != sentence]
-    if found.sentence != sentence:
-        other_notes.insert(0, f"as a result, {found.sentence}")
-    return replace(found, sentence=sentence, notes=tuple(other_notes))
+        return replace(found, reason=reason)
+    notes = found.notes if found.reason is own_evidence else (f"as a result, {found.sentence}", *found.notes)
+    return replace(found, sentence=sentence, reason=reason, notes=notes_besides(reason, notes))
 
 
 def _is_tunnel_down(answer: Answer) -> bool:
@@ -222,7 +223,7 @@ def _as_evidence(faults: list[LocalFault]) -> Iterator[Fault]:
 
     If a symptom misleads, so does the first cause.
     """
-    symptom_misleads = any(fault.check.misleads and fault.finding.is_symptom for fault in faults)
+    symptom_misleads = any(fault.check.misleads and is_symptom(fault.finding) for fault in faults)
     for fault in faults:
         misleads = fault.check.misleads or (symptom_misleads and fault.check.explains_no)
         sentence = f"on {fault.host}, {fault.finding.sentence}: {labelled(fault.finding.fix)}"

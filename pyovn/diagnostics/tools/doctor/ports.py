@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
+from pyovn.catalogue.binding import Facts, Unnamed, why_unbound
 from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import Blank, Guess, chained, command, northbound_changes
+from pyovn.catalogue.hosts import Host
+from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.placement import changed_hostname
 from pyovn.catalogue.ports import (
     Port,
@@ -14,7 +17,6 @@ from pyovn.catalogue.ports import (
     interface_fix,
     port_with_mac,
     requested_elsewhere,
-    unplugged,
     wrong_mac,
     wrong_version,
 )
@@ -155,7 +157,7 @@ def _is_down(node: Node, interface: vswitch.Interface) -> bool:
 def bindings(node: Node) -> Iterator[Fault]:
     """Check that each `iface-id` names a logical port that this host has bound."""
     rows = {row.logical_port: row for row in node.bindings("logical_port", node.plugged)}
-    requests = Counter(name for row in rows.values() for name in listed(PortOptions.requested_chassis(row.options)))
+    requests = _requests(node)
     former_names = set()
     for name in requests:
         if (
@@ -189,14 +191,21 @@ def _misplaced_subports(node: Node) -> Iterator[Fault]:
 
 def _requested_elsewhere(node: Node, row: sb.PortBinding) -> Fault | None:
     """The finding if a port's `requested-chassis` excludes this host."""
-    ours = node.chassis
     port = Port(row.logical_port, row.options, holder=row.chassis or "")
-    fault = requested_elsewhere(port, ours, node.all_chassis, row.parent_port or "")
-    return (
-        from_catalogue(fault, f"this host has the system-id {ours.name} and the hostname {ours.hostname}")
-        if fault
-        else None
-    )
+    fault = requested_elsewhere(port, node.chassis, node.all_chassis, row.parent_port or "")
+    return from_catalogue(fault, _own_names(node)) if fault else None
+
+
+def _own_names(node: Node) -> str:
+    return f"this host has the system-id {node.chassis.name} and the hostname {node.chassis.hostname}"
+
+
+def _requests(node: Node) -> Counter[str]:
+    """The number of this host's interfaces whose ports request each name."""
+    requests = Counter[str]()
+    for row in node.bindings("logical_port", node.plugged):
+        requests.update(listed(PortOptions.requested_chassis(row.options)))
+    return requests
 
 
 def _unnamed_devices(node: Node) -> Iterator[Fault]:
@@ -216,7 +225,8 @@ def _unnamed_devices(node: Node) -> Iterator[Fault]:
         for mac in macs.keys() & {text.partition(" ")[0].lower() for text in row.mac}:
             signs[macs[mac]] = f"the attached-mac of {macs[mac]} is that of the port"
         for device, evidence in signs.items():
-            yield from_catalogue(unplugged(Port(row.logical_port, row.options), device), evidence, row.logical_port)
+            if fault := why_unbound(Port(row.logical_port, row.options), _HostFacts(node, unnamed=Unnamed(device))):
+                yield from_catalogue(fault, evidence, row.logical_port)
 
 
 def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Fault:
@@ -247,29 +257,64 @@ def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Fault:
 
 
 def _unbound(node: Node, row: sb.PortBinding, interface: vswitch.Interface) -> Fault | None:
+    """The finding if this host has not bound the port of one of its interfaces."""
     port = row.logical_port
     device = interface.name
-    ours = node.chassis
-    holder = next((host.name for host in node.all_chassis if host.uuid == row.chassis), "")
+    # This raises `CannotCheck` if the host is not registered, which another check reports.
+    own_names = _own_names(node)
     if fault := wrong_version(Port(port, row.options), device, interface.external_ids):
         return from_catalogue(fault, f"{device} has {InterfaceIds.iface_id_ver(interface.external_ids) or 'none'}")
-    if ours.uuid in (row.chassis, *row.additional_chassis):
-        return None
-    if finding := _requested_elsewhere(node, row):
-        if holder and is_left_plugged(interface.external_ids):
-            fix = vsctl("del-port", device, advice="if its instance has left, and the cloud does not unplug it")
-            return host_note(
-                f"{port} is bound to {holder}, which is normal at the end of a live migration", finding.sentence, fix
-            )
-        return finding
-    if holder:
-        return host_fault(
-            f"{port} is bound to another host",
-            f"{holder} has it, too",
-            vsctl("del-port", device, host="the wrong host"),
-        )
+    if row.chassis:
+        return _bound_elsewhere(node, row, interface)
+
+    fault = why_unbound(Port(port, row.options), _HostFacts(node, additional_hosts=row.additional_chassis))
+    if fault and fault.kind is Kind.UNFINISHED_MIGRATION:
+        return from_catalogue(fault, "this host is its additional chassis, and its port binding has no chassis")
+    if fault and fault.remedy:
+        return from_catalogue(fault, own_names)
     if node.locks_out_controller:
         raise CannotCheck(f"ovn-controller binds no port while it cannot connect to {node.integration_bridge}")
     return symptom(
         f"{port} is not bound", f"{device} names it, but its port binding has no chassis", restart("controller")
     )
+
+
+def _bound_elsewhere(node: Node, row: sb.PortBinding, interface: vswitch.Interface) -> Fault | None:
+    if node.chassis.uuid in (row.chassis, *row.additional_chassis):
+        return None
+    port = row.logical_port
+    holder = next((host.name for host in node.all_chassis if host.uuid == row.chassis), "")
+    finding = _requested_elsewhere(node, row)
+    if finding is None:
+        fix = vsctl("del-port", interface.name, host="the wrong host")
+        return host_fault(f"{port} is bound to another host", f"{holder} has it, too", fix)
+    if not is_left_plugged(interface.external_ids):
+        return finding
+    fix = vsctl("del-port", interface.name, advice="if its instance has left, and the cloud does not unplug it")
+    sentence = f"{port} is bound to {holder}, which is normal at the end of a live migration"
+    return host_note(sentence, finding.sentence, fix)
+
+
+class _HostFacts(Facts):
+    """The facts that this host has about one port without a host. `unnamed` is the device that seems meant for it."""
+
+    def __init__(self, node: Node, *, additional_hosts: Sequence[str] = (), unnamed: Unnamed | None = None) -> None:
+        super().__init__(node.all_chassis)
+        self._node = node
+        self._additional_hosts = additional_hosts
+        self._unnamed = unnamed
+
+    def additional_hosts(self, port: Port) -> Sequence[str]:
+        return self._additional_hosts
+
+    def requests(self, name: str) -> int:
+        return _requests(self._node)[name]
+
+    def hosts_with_interface(self, port: Port) -> Sequence[Host]:
+        return [self._node.chassis] if self.local_interface(port) else []
+
+    def local_interface(self, port: Port) -> vswitch.Interface | None:
+        return self._node.plugged.get(port.name)
+
+    def unnamed_interface(self, port: Port) -> Unnamed | None:
+        return self._unnamed

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from contextlib import closing
 from typing import NamedTuple
 
+from pyovn.catalogue.fault import Strength
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.engine.explain.path import host_name
 from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
@@ -88,7 +89,8 @@ def _outside_ovn(question: Question, predicted: Answer) -> Outcome:
         return Outcome()
     target = predicted.destination
     sentence = f"OVN does not take in the traffic for {target}, so only a machine outside it can answer"
-    return Outcome(UNLOCATED, sentence, advice=f"if a VM has added that address, ask about VM@{target}")
+    advice = f"if a VM has added that address, ask about VM@{target}"
+    return Outcome(UNLOCATED, sentence, advice=advice, min_strength=Strength.PLACE)
 
 
 def _own_port(host: ProbeHost | None, sender: LogicalPort) -> VmPort | None:

@@ -95,7 +95,7 @@ class Conversation(Probe):
             yield tuple(field for field in fields if field.values)
 
     def _neighbor_patterns(self) -> Iterator[Pattern]:
-        endings = _endings({self.source.ip, self.target.ip})
+        endings = _endings({self.source.ip, self.target.ip, *self.targets})
         for start in _IP_OFFSETS[:2]:
             if self.source.ipv6:
                 kind = Field(start + 40, frozenset({icmp6.NEIGHBOR_SOLICIT << 8, icmp6.NEIGHBOR_ADVERT << 8}))

@@ -130,7 +130,6 @@ def _unanswered(link: Link, own: Trial, by_card: Trial | None) -> Fault:
             problem,
             evidence=evidence,
             advice=f"check the ports, VLAN settings and flows of {bridge}",
-            is_in_switch=True,
         )
     if by_card and by_card.reply:
         mac = format_mac(own.probe.source.mac)

@@ -66,14 +66,20 @@ class Locator:
             return self._with_evidence(tracer, detour)
         if departure is None:
             return self._not_passed_on(trial, tracer)
-        device = path.own_device_at(departure)
-        if device and (fault := self._host.stack_arrival_fault(departure.packet, device)):
-            return self._found(fault)
+        if outcome := self.refused_by_host(trial):
+            return outcome
         if receiver := path.receiver_at(departure):
             return self._silent_guest(receiver, departure)
         if tunnel := path.tunnel_at(departure):
             return self._beyond_tunnel(tunnel)
         return self._beyond_uplink(departure)
+
+    def refused_by_host(self, trial: Trial) -> Outcome | None:
+        """The reason why this host's own stack neither answers nor forwards a request that the switch hands to it."""
+        departure = self._path.departure(trial.requests)
+        device = self._path.own_device_at(departure) if departure else ""
+        fault = self._host.stack_arrival_fault(departure.packet, device) if departure and device else None
+        return self._found(fault) if fault else None
 
     def unresolved(self, trial: Trial) -> Outcome:
         """The reason why the sender's ARP request or neighbor solicitation is not answered."""
@@ -149,7 +155,7 @@ class Locator:
             return self._with_evidence(tracer, loss)
         advice = f"run `pyovn doctor` on {name}, which checks ovn-controller, the flows and the ports"
         sentence = f"the switch of {name} drops {subject}, although the logical flows let it pass"
-        return Outcome(LOCATED, sentence, advice=advice, is_in_switch=True)
+        return Outcome(LOCATED, sentence, advice=advice)
 
     # The hops
 

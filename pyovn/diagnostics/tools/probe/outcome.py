@@ -1,20 +1,34 @@
-"""The result of the probes of `pyovn why`, and its effect on the answer that the databases give."""
+"""The result of the probes of `pyovn why`, and its effect on the answer that the databases give.
+
+The stronger evidence heads the answer (`Strength`), and the other becomes a note. If both are equally strong, the real
+packet wins. For example:
+
+    The databases say                     The probe                           The answer begins
+    left and right have one address       is lost, and has three suspects     unknown: left and right have one address
+    left and right have one address       is dropped by the switch of n1      no: left and right have one address
+    n2 lacks the latest changes           is dropped by a firewall's chain    no: the firewall of n1 drops …
+    no: the outside cannot reply          gets its reply                      yes: vm1 reaches the internet
+"""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from pyovn.catalogue.fault import Fate, Fault, Row
+from pyovn.catalogue.fault import Fate, Fault, Row, Strength
 from pyovn.catalogue.fix import Fix, line_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
 from pyovn.diagnostics.engine.explain.result import OTHER_ZONE, Answer, Hop
 from pyovn.diagnostics.engine.explain.verdict import NO, UNCONFIRMED, YES, judged
 
-ANSWERED = Fate.ARRIVES
+ANSWERED = Fate.ANSWERED
 LOCATED = Fate.LOST
 UNLOCATED = Fate.PERHAPS_LOST
+
+_STATE_FACT = "write the missing fact into a file, and ask again with --outside=FILE, or use --capture"
+_EXAMINE_HOSTS = "run `pyovn doctor --probe` on the hosts of the path"
+_DISAGREEMENT = Fault("a real packet is answered, although the databases say that the traffic fails", fate=UNLOCATED)
 
 
 class Outcome(NamedTuple):
@@ -26,57 +40,80 @@ class Outcome(NamedTuple):
     advice: str = ""
     wait_on: Sequence[str] = ()
     """The hosts on which the same command can show more."""
-    is_in_switch: bool = False
-    """Whether this host's switch loses the probe. The checks of the host may already have found the reason."""
     row: Row | None = None
     way: tuple[Hop, ...] = ()
     """The real path on this host, if it is not the predicted one."""
     missing: str = ""
     """The fact about the outside without which no probe can be sent."""
+    min_strength: Strength = Strength.SUSPECTS
+    """A higher value marks an outcome that locates no loss, but refutes the predicted one."""
+
+    @property
+    def evidence(self) -> Fault:
+        assert self.fate is not None
+        return Fault(self.sentence, self.row, (self.fix,) if self.fix else (), self.fate, missing=self.missing)
+
+    @property
+    def strength(self) -> Strength:
+        return max(self.evidence.strength, self.min_strength) if self.fate else Strength.ASSUMPTION
 
 
 def located(fault: Fault, wait_on: Sequence[str] = ()) -> Outcome:
     advice = line_of(fault.next_step) if fault.next_step else fault.advice
-    return Outcome(fault.fate, fault.sentence, fault.fix, advice, wait_on, fault.is_in_switch)
+    return Outcome(fault.fate, fault.sentence, fault.fix, advice, wait_on)
+
+
+def stronger(first: Outcome | None, second: Outcome) -> Outcome:
+    """The stronger of two outcomes for one packet. The first wins a tie."""
+    return first if first and first.strength >= second.strength else second
 
 
 def with_outcome(predicted: Answer, outcome: Outcome, result: ProbeResult) -> Answer:
-    """The answer after a probe. A real packet outranks the prediction, but one packet does not overturn a *no*."""
+    """The answer after a probe."""
     answer = replace(predicted, probe=result, unchecked="")
     if outcome.fate is None:
         return answer
-    if outcome.fate is ANSWERED and predicted.verdict is NO:
-        disagreement = Fault(
-            "a real packet is answered, although the databases say that the traffic fails", fate=UNLOCATED
-        )
-        return _overturned(answer, disagreement)
     if outcome.fate is ANSWERED:
-        return _confirmed(answer, outcome.sentence)
-    fixes: tuple[Fix, ...] = (outcome.fix,) if outcome.fix else ()
-    advice = [outcome.advice] if outcome.advice else []
-    fault = Fault(outcome.sentence, outcome.row, fixes, outcome.fate, missing=outcome.missing)
-    is_general = outcome.is_in_switch or outcome.fate is UNLOCATED
-    if is_general and predicted.verdict is UNCONFIRMED and predicted.remedy and predicted.doubt:
-        # The checks of this host have found a cause, and the loss confirms it.
-        fault = Fault(
-            predicted.doubt, predicted.row, predicted.remedy, LOCATED if outcome.is_in_switch else outcome.fate
-        )
-        answer = replace(answer, notes=(outcome.sentence, *answer.notes))
-        fixes = predicted.remedy
-        advice = []
-    answer = _overturned(answer, fault)
+        return _after_reply(answer, outcome)
+
+    if predicted.reason and predicted.reason.strength > outcome.strength:
+        answer = _with_known_cause(answer, predicted.reason, outcome)
+    else:
+        answer = _with_observed_cause(answer, outcome)
     if outcome.way:
         answer = replace(answer, way=(*answer.way[:1], *outcome.way), back=())
+
+    advice = list(answer.advice)
     if outcome.missing:
-        advice.append("write the missing fact into a file, and ask again with --outside=FILE, or use --capture")
+        advice.append(_STATE_FACT)
     if result.wait_on:
-        advice.append(
-            f"to follow the packet, start `{result.command}` on {' and on '.join(result.wait_on)}, and "
-            "then send it again"
-        )
-    if not advice and not fixes:
-        advice.append("run `pyovn doctor --probe` on the hosts of the path")
+        hosts = " and on ".join(result.wait_on)
+        advice.append(f"to follow the packet, start `{result.command}` on {hosts}, and then send it again")
+    if not advice and not answer.remedy:
+        advice.append(_EXAMINE_HOSTS)
     return replace(answer, advice=tuple(advice))
+
+
+def _with_known_cause(answer: Answer, reason: Fault, outcome: Outcome) -> Answer:
+    """Keep the first line, the row and the fix of the prediction. The probe shows only whether the packet is lost."""
+    answer = replace(answer, notes=(outcome.sentence, *answer.notes))
+    if answer.verdict is UNCONFIRMED:
+        confirmed = replace(reason, row=answer.row or reason.row, remedy=answer.remedy, fate=outcome.evidence.fate)
+        answer = _overturned(answer, confirmed)
+    elif outcome.fate is LOCATED:
+        answer = replace(answer, verdict=NO, missing=())
+
+    # A cloud's change and a fix that has failed its test are in the advice.
+    has_fix = answer.remedy or answer.owner or answer.effect
+    return answer if has_fix else _with_advice(answer, outcome)
+
+
+def _with_observed_cause(answer: Answer, outcome: Outcome) -> Answer:
+    return _with_advice(_overturned(answer, outcome.evidence), outcome)
+
+
+def _with_advice(answer: Answer, outcome: Outcome) -> Answer:
+    return replace(answer, advice=(outcome.advice,) if outcome.advice else ())
 
 
 def _overturned(answer: Answer, evidence: Fault) -> Answer:
@@ -86,21 +123,22 @@ def _overturned(answer: Answer, evidence: Fault) -> Answer:
     return judged(replace(answer, verdict=YES, notes=notes, passes="", depends=()), [evidence])
 
 
-def _confirmed(answer: Answer, addition: str) -> Answer:
-    answer = replace(answer, is_observed=True)
+def _after_reply(answer: Answer, outcome: Outcome) -> Answer:
+    """A reply makes a *yes*. But if a row certainly drops the traffic, one packet shows only that the hosts differ from
+    the databases.
+    """
+    if answer.verdict is NO:
+        if not answer.rests_on_assumption:
+            return _overturned(answer, _DISAGREEMENT)
+        note = f"the reply refutes this assumption about the outside: {answer.sentence}"
+        answer = replace(answer, notes=(note, *answer.notes), depends=(), passes="", opens=(), closes=(), changes=())
+
     sentence = answer.sentence.replace(OTHER_ZONE, "")
     if not answer.reached:
         sentence = f"{answer.source} reaches {answer.destination}"
+    answer = replace(answer, sentence=sentence + outcome.sentence, reason=outcome.evidence)
     if answer.verdict is YES:
-        return replace(answer, sentence=sentence + addition)
+        return answer
     return replace(
-        answer,
-        verdict=YES,
-        sentence=sentence + addition,
-        row=None,
-        remedy=(),
-        advice=(),
-        owner=(),
-        missing=(),
-        effect="",
+        answer, verdict=YES, row=None, remedy=(), advice=(), owner=(), missing=(), effect="", suggestion=None
     )

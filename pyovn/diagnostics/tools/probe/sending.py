@@ -17,7 +17,7 @@ from pyovn.diagnostics.model.network.errors import CannotCheck
 from pyovn.diagnostics.tools.probe.host import VmPort, Watched
 from pyovn.diagnostics.tools.probe.local_path import LocalPath
 from pyovn.diagnostics.tools.probe.locating import Locator, narrow_device
-from pyovn.diagnostics.tools.probe.outcome import ANSWERED, LOCATED, UNLOCATED, Outcome, located
+from pyovn.diagnostics.tools.probe.outcome import ANSWERED, LOCATED, UNLOCATED, Outcome, located, stronger
 from pyovn.diagnostics.tools.probe.packets import DnsQuery, NeighborQuery, Ping, Probe, Reply, ReplyKind, Syn, anonymous
 from pyovn.diagnostics.tools.probe.sender_check import sender_fault
 from pyovn.diagnostics.tools.probe.session import SHORT_WAITS_S, Exchange, Session, Trial, from_vm
@@ -131,7 +131,10 @@ class Sender:
         if self._predicted.verdict is NO:
             # OVN itself sends the resets and errors of a rejecting ACL.
             is_surprise = trial.reply is not None and trial.reply.kind is ReplyKind.ANSWER and not trial.reply.error
-            return Outcome(ANSWERED) if is_surprise else Outcome()
+            if not is_surprise:
+                return Outcome()
+            if not self._predicted.rests_on_assumption:
+                return Outcome(ANSWERED)
         if trial.reply is None:
             loss = self._loss_of(trial, exchange)
             if trial.reply is None:
@@ -186,13 +189,13 @@ class Sender:
             return Outcome(LOCATED, "the reply arrives with a wrong checksum, so the guest discards it", advice=advice)
         if reply.kind in (ReplyKind.ERROR, ReplyKind.TOO_BIG):
             fate = UNLOCATED if self._plan.has_alternative else LOCATED
-            return Outcome(
-                fate,
-                f"{trial.probe.title} to {target} gets {reply.text}",
-                advice="check the machine that has sent the error",
-            )
+            sentence = f"{trial.probe.title} to {target} gets {reply.text}"
+            error = Outcome(fate, sentence, advice="check the machine that has sent the error")
+            return stronger(self._locator.refused_by_host(trial), error)
         if reply.kind is ReplyKind.RESET:
-            return self._reset(trial)
+            # A firewall can reject with a reset, which looks like that of a closed port.
+            refusal = self._locator.refused_by_host(trial)
+            return refusal if refusal and refusal.fate is LOCATED else self._reset(trial)
         if isinstance(trial.probe, DnsQuery) and self._plan.service:
             return self._resolution(trial.probe, reply)
         return Outcome(ANSWERED)

@@ -124,7 +124,7 @@ class Tracer:
         self._describe(last, step, "ends")
         if self._trace.goes_to_controller:
             sentence = f"{last.bridge} on {name} hands {self._subject} to its controller, which does not pass it on"
-            return Outcome(LOCATED, sentence, advice=f"run `pyovn doctor` on {name}", is_in_switch=True)
+            return Outcome(LOCATED, sentence, advice=f"run `pyovn doctor` on {name}")
         if step and step.flow:
             return self._dropped_by_logical_flow(step)
 
@@ -138,7 +138,7 @@ class Tracer:
         if is_ovn:
             advice = f"run `pyovn doctor` on {name}, which checks ovn-controller, the flows and the ports"
         sentence = f"the bridge {last.bridge} of {name} drops {self._subject}: {reason}"
-        return Outcome(LOCATED, sentence, advice=advice, is_in_switch=True)
+        return Outcome(LOCATED, sentence, advice=advice)
 
     def _not_seen_leaving(self, last: Lookup) -> Outcome:
         names = parse_ports(self._host.datapath_ports())
@@ -148,7 +148,7 @@ class Tracer:
             f"the flows of {last.bridge} on {self._host.name} send {self._subject} to {devices}, and it gets no further"
         )
         advice = f"if {devices} is the right way, check that device, and the conntrack entries and meters of the switch"
-        return Outcome(UNLOCATED, sentence, advice=advice, is_in_switch=True)
+        return Outcome(UNLOCATED, sentence, advice=advice)
 
     def _dropped_by_logical_flow(self, step: LogicalStep) -> Outcome:
         deciding = step
@@ -164,7 +164,7 @@ class Tracer:
             culprit = f"the row {row.table} {row.name}"
         sentence = f"{culprit} of {place(step.datapath)} drops {self._subject} on {self._host.name}"
         advice = "compare the packet's addresses with that row" if row else f"run `pyovn doctor` on {self._host.name}"
-        return Outcome(LOCATED, sentence, advice=advice, row=row, is_in_switch=row is None)
+        return Outcome(LOCATED, sentence, advice=advice, row=row)
 
     def _secured_port(self, step: LogicalStep) -> Row | None:
         register = "reg14" if step.stage is Stage.LS_IN_APPLY_PORT_SEC else "reg15"

@@ -10,21 +10,30 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from pyovn.catalogue.fault import Strength
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.engine.explain.result import Answer
 from pyovn.diagnostics.engine.explain.verdict import NO
+from pyovn.diagnostics.model.clouds.cloud import Rank, port_with_ids
+from pyovn.diagnostics.model.clouds.known import aliases
+from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.endpoints.lookup import owners
 from pyovn.diagnostics.model.network.addresses import PortAddress, text_of
+from pyovn.diagnostics.model.network.view import ReadNetwork
+from pyovn.diagnostics.model.network.words import called
+from pyovn.diagnostics.model.outside.leases import default_routes, with_options
 from pyovn.diagnostics.tools.probe.conversation import Conversation, client_port, fingerprint
 from pyovn.diagnostics.tools.probe.headers import ARP, Headers
 from pyovn.diagnostics.tools.probe.host import Entrance
 from pyovn.diagnostics.tools.probe.local_path import LocalPath
 from pyovn.diagnostics.tools.probe.locating import Locator
-from pyovn.diagnostics.tools.probe.outcome import ANSWERED, LOCATED, UNLOCATED, Outcome
+from pyovn.diagnostics.tools.probe.outcome import ANSWERED, LOCATED, UNLOCATED, Outcome, stronger
 from pyovn.diagnostics.tools.probe.packets import NeighborQuery, ReplyKind, mtu_in
 from pyovn.diagnostics.tools.probe.session import Session, Sighting, Trial
 from pyovn.diagnostics.tools.probe.waiting import PATIENCE_S, SMALL, collect, described, has_returned
 from pyovn.packet import icmp6, tcp
 from pyovn.packet.flow import ICMP, TCP
+from pyovn.schemas import sb
 
 LONGEST_S = 8
 """The time for which a conversation is watched after its first packet."""
@@ -127,9 +136,10 @@ class Watcher:
             advice = "check the machine that has sent the error"
             if error.kind is ReplyKind.TOO_BIG:
                 advice = "send smaller packets, or raise that MTU"
-            return Outcome(LOCATED, f"{lost.probe.title} gets {error.text}", advice=advice)
+            reported = Outcome(LOCATED, f"{lost.probe.title} gets {error.text}", advice=advice)
+            return stronger(self._locator.refused_by_host(lost), reported)
         if lost is trials[0]:
-            return self._locator.lost(lost)
+            return stronger(self._receiver_asks_in_vain(lost, sightings), self._locator.lost(lost))
         sentence = f"small pings are answered, but those of {lost.probe.size} bytes are not"
         return self._locator.too_large(lost) or Outcome(UNLOCATED, sentence, wait_on=self._path.later_hosts())
 
@@ -191,19 +201,45 @@ class Watcher:
         sentence = f"{self._name} passes the request and {reply}; only the sender shows whether that returns"
         if not requests:
             sentence = f"{self._name} passes the reply; only the sender shows whether that returns"
-        return Outcome(UNLOCATED, sentence, advice=f"if the sender gets no reply, check the way back from {self._name}")
+        advice = f"if the sender gets no reply, check the way back from {self._name}"
+        outcome = Outcome(UNLOCATED, sentence, advice=advice)
+        # The reply refutes a predicted loss of the request, but not one further on its way back.
+        return outcome if self._predicted.back else outcome._replace(min_strength=Strength.REPLY)
+
+    def _unanswered_queries(self, sightings: Sequence[Sighting]) -> Iterator[tuple[Sighting, NeighborQuery]]:
+        """The ARP requests and neighbor solicitations that have entered the switch, and have got no reply."""
+        for sighting in filter(self._path.is_entry, sightings):
+            query = _query_in(sighting.packet)
+            if query and not any(query.is_reply(each.packet) for each in sightings):
+                yield sighting, query
+
+    def _receiver_asks_in_vain(self, lost: Trial, sightings: Sequence[Sighting]) -> Outcome | None:
+        """The outcome if a VM of this host gets the request, and then asks for a MAC address instead of replying."""
+        delivery = self._path.departure(lost.requests)
+        receiver = self._path.receiver_at(delivery) if delivery else None
+        if delivery is None or receiver is None or lost.replies:
+            return None
+        name = called(receiver)
+        queries = [query for seen, query in self._unanswered_queries(sightings) if seen.device == delivery.device]
+        for query in queries:
+            if query.target.ip == delivery.packet.source:
+                sentence = f"{name} takes {query.target} for a neighbor, and asks for the MAC address in vain"
+                return Outcome(LOCATED, sentence, advice=f"check the netmask and the routes in {name}")
+        if not queries:
+            return None
+        # The guest may need that address for other traffic.
+        sentence = (
+            f"the request is delivered to {name}, which does not answer; "
+            f"it asks for the MAC address of {queries[0].target}, and gets no reply"
+        )
+        return Outcome(UNLOCATED, sentence, advice=f"check the gateway and the routes in {name}")
 
     def _unresolved(self, sightings: Sequence[Sighting]) -> Outcome | None:
         """The outcome if the sender, or the router in front of the target, asks for a MAC address in vain."""
         conversation = self._conversation
-        for sighting in filter(self._path.is_entry, sightings):
-            query = _query_in(sighting.packet)
-            if query is None:
-                continue
+        for sighting, query in self._unanswered_queries(sightings):
             is_from_sender = query.source.ip == conversation.source.ip
             if not is_from_sender and query.target.ip != conversation.target.ip:
-                continue
-            if any(query.is_reply(each.packet) for each in sightings):
                 continue
             self._session.steps.append(
                 f"no request was seen, but {query.title} arrived {self._path.where_from(sighting)}"
@@ -229,9 +265,31 @@ class Watcher:
             sentence = (
                 f"no such packet has left {source}; if you have sent one, the guest has kept it or sent it elsewhere"
             )
+            if others := self._other_cards_with_router():
+                sentence += f"; its default route may use {some_of(others)}, on which DHCP offers a router too"
             return Outcome(UNLOCATED, sentence, advice=f"check the addresses, routes and firewall inside {source}")
         sentence = f"no such packet has arrived on {self._name}; if you have sent one, it is lost on its way here"
         return Outcome(UNLOCATED, sentence, advice="check the network in front of this host, or send it in time")
+
+    def _other_cards_with_router(self) -> list[str]:
+        """The names of the other ports of the sender's instance to which DHCP gives a default route."""
+        network = self._path.plan.question.network
+        sender = self._path.plan.sender
+        bindings = network.southbound.where(sb.PortBinding, "chassis", sender.chassis, columns="logical_port")
+        local_ports = [network.port(row.logical_port) for row in bindings]
+        instance = _instance_ids(network, sender)
+        names = []
+        for port, lease in with_options(network, filter(None, local_ports)):
+            if port is not sender and default_routes(lease.options) and instance & _instance_ids(network, port):
+                names.append(called(port))
+        return sorted(names)
+
+
+def _instance_ids(network: ReadNetwork, port: LogicalPort) -> set[str]:
+    """The ids that a cloud has for the instance of a port."""
+    row = port_with_ids(network, port.name)
+    names = aliases(port.name, row.external_ids) if row else {}
+    return {name for name, rank in names.items() if rank is Rank.INSTANCE_ID}
 
 
 def _has_flag(segment: Headers, flags: int) -> bool:

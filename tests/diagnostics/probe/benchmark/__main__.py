@@ -19,6 +19,7 @@ from random import Random
 
 from tests.diagnostics.probe.benchmark.faults import FAULTS, UNPLUG
 from tests.diagnostics.probe.benchmark.site import METADATA, VMS, Site, Traffic
+from tests.diagnostics.probe.specificity import is_less_specific
 
 KINDS = ("icmp", "tcp/80")
 PATHS = {
@@ -127,6 +128,7 @@ def run_fault(site, name, random, keys):
     else:
         result, answer, fix = diagnose(site, fault, traffic)
         record |= {"result": result, "status": answer["status"], "seconds": answer["seconds"]}
+        record["less_specific"] = is_less_specific(answer, site.ask(traffic))
         record["fix"] = try_fix(site, traffic, others, *fix) if fix else ""
     site.run_all(fault.undo)
     assert site.comes_to_work(traffic), f"{traffic} still fails after {name}"
@@ -174,6 +176,7 @@ def summary(records):
         "cause named": results[CAUSE],
         "hop named": results[HOP],
         "missed": results[MISSED],
+        "less specific than without the probe": sum(each["less_specific"] for each in faults),
         "fixes that work": fixes["works"],
         "fixes without effect or with harm": fixes["no effect"] + fixes["harm"],
         "healthy questions": sum("seconds" in each for each in healthy),

@@ -210,6 +210,11 @@ class Site:
             time.sleep(1)
         return True
 
+    def ask(self, traffic):
+        """The answer of `pyovn why` on the sender's host, without any packet."""
+        done = self.net.sh(VMS[traffic.sender].host, f"{PYOVN} why --json {traffic.question}")
+        return _answer(done.out, done.err)
+
     def probe(self, traffic):
         """The answer of `pyovn why --probe` on the sender's host, with its exit `status` and its `seconds`."""
         start = time.monotonic()

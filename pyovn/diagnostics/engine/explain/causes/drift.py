@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from pyovn.catalogue import neutron
 from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.engine.explain.causes.permissions import acl_behind
-from pyovn.diagnostics.engine.explain.near_misses import ALLOWING, holds
+from pyovn.diagnostics.engine.explain.conditions import holds
+from pyovn.diagnostics.engine.explain.near_misses import ALLOWING
 from pyovn.diagnostics.engine.explain.near_path import rules_for_destination
 from pyovn.diagnostics.engine.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.engine.explain.question import Question

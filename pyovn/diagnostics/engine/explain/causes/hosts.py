@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise
 
-from pyovn.catalogue.fault import Fate, Fault, Row, lost_if
+from pyovn.catalogue.fault import Fate, Fault, Row, Strength, lost_if
 from pyovn.catalogue.fix import Blank, Fix, Guess, atom, command, nbctl
 from pyovn.catalogue.hosts import Host, mapping_fix, missing_bridge, unmapped
 from pyovn.catalogue.placement import GATEWAYS, Gateway, half_claimed, is_registered, without_host
@@ -391,9 +391,8 @@ def _bfd(question: Question, near: int, far: int, first: Host, second: Host) -> 
     fact = (
         f"BFD is down on the tunnel between {ends}: a host is down, its address is wrong, or a firewall drops {types}"
     )
-    yield Fault(
-        fact, Row("Chassis", second.title, "encaps"), (command("ovs-appctl", "bfd/show", host=first.title),), fate
-    )
+    show_sessions = command("ovs-appctl", "bfd/show", host=first.title)
+    yield Fault(fact, Row("Chassis", second.title, "encaps"), (show_sessions,), fate, max_strength=Strength.PLACE)
     if is_new:
         yield Fault("the BFD session may merely be starting; ask again in a few seconds", fate=Fate.PERHAPS_LOST)
     elif fate is not Fate.LOST:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import IPv4Interface, IPv6Interface
 
-from pyovn.catalogue.fault import Fate, Fault, Row
+from pyovn.catalogue.fault import Fate, Fault, Row, Strength
 from pyovn.catalogue.fix import Blank, Fix, Guess, atom, nbctl
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
@@ -379,7 +379,8 @@ def private_source(question: Question, leg: Leg) -> Iterator[Fault]:
 
     visited = {step.datapath.uuid for step in leg.tables}
     port, address = max(uplinks, key=lambda uplink: uplink[0].datapath in visited)
-    yield _snat_fault(question, leg, switch, port, address)
+    # A physical router may route the address, or translate it.
+    yield replace(_snat_fault(question, leg, switch, port, address), max_strength=Strength.ASSUMPTION)
 
 
 def _snat_fault(

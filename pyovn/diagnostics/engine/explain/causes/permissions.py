@@ -13,6 +13,7 @@ from pyovn.diagnostics.engine.explain.causes.machines import disabled
 from pyovn.diagnostics.engine.explain.causes.router_ports import dangling, disabled_router
 from pyovn.diagnostics.engine.explain.causes.router_rows import peer_of
 from pyovn.diagnostics.engine.explain.causes.sender_groups import unseen_sender
+from pyovn.diagnostics.engine.explain.conditions import holds, readable_conditions
 from pyovn.diagnostics.engine.explain.known import known_fault
 from pyovn.diagnostics.engine.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.engine.explain.question import Question
@@ -145,7 +146,7 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Fault:
         reason = "it matches no request that conntrack has seen at this port"
         return Fault(f"{subject} the reply from {leg.seen_source} as invalid: {reason}", _switch_row(switch, "acls"))
 
-    broken = _unparsable_acl(question, evaluation)
+    broken = _unparsable_acl(question, leg, evaluation)
     if broken and (fault := known_fault(question, broken, "match")):
         fact = f"{subject} it{when}, and the ACL {broken.priority} that may be meant to allow it does not parse"
         culprit = Row("ACL", f"{broken.direction} {broken.priority}", "match", broken.uuid)
@@ -284,10 +285,22 @@ def _by_default(question: Question, leg: Leg, last: TraceStep) -> Fault:
     return Fault(fact, Row("NB_Global", ".", "options"), (remedy,))
 
 
-def _unparsable_acl(question: Question, step: TraceStep) -> nb.ACL | None:
-    """An allowing ACL that would take precedence if its match could be parsed."""
+def _unparsable_acl(question: Question, leg: Leg, step: TraceStep) -> nb.ACL | None:
+    """The ACL with a syntax error that is most likely meant to allow a packet.
+
+    The packet meets all of its conditions that can be read, and no other such ACL has more of them.
+    """
+    fitting = []
+    for acl in _unparsable_acls(question, step):
+        if all(holds(question, leg, step, condition) for condition in readable_conditions(acl.match)):
+            fitting.append(acl)
+    return max(fitting, key=lambda acl: len(readable_conditions(acl.match)), default=None)
+
+
+def _unparsable_acls(question: Question, step: TraceStep) -> Iterator[nb.ACL]:
+    """The allowing ACLs that would take precedence if their matches could be parsed."""
     if step.stage not in ACL_EVAL:
-        return None
+        return
     network = question.network
     direction = "from-lport" if step.is_ingress else "to-lport"
     pipeline = "ingress" if step.is_ingress else "egress"
@@ -298,8 +311,7 @@ def _unparsable_acl(question: Question, step: TraceStep) -> nb.ACL | None:
             continue
         for row in question.northbound.where(nb.ACL, "priority", flow.priority - PRIORITY_OFFSET):
             if row.direction == direction and row.match in flow.match and "allow" in row.action:
-                return row
-    return None
+                yield row
 
 
 def _port_at(question: Question, leg: Leg, step: TraceStep) -> LogicalPort:
