@@ -78,8 +78,6 @@ class Fault(Value, frozen=True):
     """Other explanations of the same loss. If there are any, this one is among them, and a test tries their fixes in
     this order.
     """
-    is_about_fork: bool = False
-    """Whether the doubt is that a fork of OVN would have compiled other flows."""
     evidence: str = ""
     """The observation on a host or by a probe that shows the fault."""
     advice: str = ""
@@ -142,6 +140,10 @@ class Fault(Value, frozen=True):
     def _rank(self) -> tuple[str, ...]:
         name = self.row.name if self.row else ""
         return self.table, name, self.sentence, *map(line_of, self.remedy), self.uuid
+
+    def repeats(self, other: Fault | None) -> bool:
+        """Whether both make the same statement, perhaps about other packets. An answer prints it only once."""
+        return other is not None and self.sentence == other.sentence
 
     def with_fix(self, fix: Fix | None) -> Fault:
         return replace(self, remedy=(fix,) if fix else ())

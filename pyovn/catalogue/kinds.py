@@ -38,4 +38,5 @@ class Kind(Enum):
     PROBE_SOURCE = "The source of a backend's health checks is not a free address of its subnet."
     MISSING_TYPE = "A port has the options of a localnet or router port, but not its type."
     OUTPUT_PORT = "The output_port of a static route is not a port of its router."
+    PATCH_OF_FORK = "A fork of OVN compiles a row differently, and its logical flows were not given."
     MAC_ADDRESS = "A VM has another MAC address than its port."

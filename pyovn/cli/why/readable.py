@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pyovn.diagnostics.tools.policy.expectations import CheckResult
 
 MAX_CHANGES = 6
-_SENTENCES = ("source", "destination", "sentence", "effect", "fork_doubt", "claim", "forwarder")
+_SENTENCES = ("source", "destination", "sentence", "effect")
 _LISTS = ("owner", "advice", "opens", "closes", "depends", "notes", "pipeline")
 """The fields of an `Answer` that have prose."""
 
@@ -43,6 +43,8 @@ def readable_answer(network: ReadNetwork, answer: Answer, *, everything: bool = 
     texts = [*sentences.values(), *(text for lines in lists.values() for text in lines)]
     if answer.reason:
         texts.append(answer.reason.sentence)
+    if answer.arrival:
+        texts.append(answer.arrival.forwarder)
     hops = [hop.name for hop in (*answer.way, *answer.back)]
     words = {*words_in(texts), *hops}
     names = directory_for(network, [*passed, *answer.ports_briefly, *filter(is_uuid, words)]).replacements(words)
@@ -50,6 +52,9 @@ def readable_answer(network: ReadNetwork, answer: Answer, *, everything: bool = 
     lists = {field: tuple(renamed(text, names) for text in lines) for field, lines in lists.items()}
     if answer.reason:
         answer = replace(answer, reason=replace(answer.reason, sentence=renamed(answer.reason.sentence, names)))
+    if arrival := answer.arrival:
+        arrival = replace(arrival, target=renamed(arrival.target, names), forwarder=renamed(arrival.forwarder, names))
+        answer = replace(answer, arrival=arrival)
     return replace(
         answer, way=_renamed_hops(answer.way, names), back=_renamed_hops(answer.back, names), **sentences, **lists
     )

@@ -22,18 +22,7 @@ MAX_LINES = 12
 WIDEST_COLUMN = 48
 HEADING = "LINE  RESULT   EXPECTATION"
 NOT_TRIED = "not tested; it may need further commands, and allow other traffic"
-_INTERNAL_FIELDS = (
-    "awaits_twin",
-    "leads",
-    "is_for_one_family",
-    "leaves_zone",
-    "target_kind",
-    "fork_doubt",
-    "fork_advice",
-    "claim",
-    "forwarder",
-    "reason",
-)
+_INTERNAL_FIELDS = ("arrival", "awaits_twin", "evidence", "is_for_one_family", "leads", "reason")
 _PASSES = {True: "it passes", False: "it passes only sometimes", None: "it passes at least sometimes"}
 """The words for each value of `Answer.always`."""
 _VERDICTS = {
@@ -96,8 +85,11 @@ def _headline(answer: Answer) -> str:
     is_observed = answer.reason is not None and answer.reason.strength is Strength.REPLY
     if not answer.reached or is_observed:
         return answer.sentence
-    claim = answer.claim or f"according to the configuration, {answer.sentence}"
-    return f"{claim}, if {answer.forwarder} passes the packets on" if answer.forwarder else claim
+    arrival = answer.arrival
+    if arrival is None:
+        return f"according to the configuration, {answer.sentence}"
+    claim = f"the configuration lets {answer.source} reach {arrival.phrase}"
+    return f"{claim}, if {arrival.forwarder} passes the packets on" if arrival.forwarder else claim
 
 
 def answer_sections(answer: Answer) -> Iterator[Section]:

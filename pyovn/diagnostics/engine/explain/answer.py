@@ -16,6 +16,7 @@ from itertools import chain
 from typing import NamedTuple, TypeVar
 
 from pyovn.catalogue.fault import Fate, Fault, Strength
+from pyovn.catalogue.kinds import Kind
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.comparison.on_path import out_of_step, out_of_step_ahead, out_of_step_near
 from pyovn.diagnostics.engine.explain.causes.deleted_ports import deleted_port, orphaned_interface
@@ -37,7 +38,14 @@ from pyovn.diagnostics.engine.explain.notes import notes
 from pyovn.diagnostics.engine.explain.outdated import hosts_on_path, outdated_on_path, unchecked_hosts
 from pyovn.diagnostics.engine.explain.path import hops
 from pyovn.diagnostics.engine.explain.question import Question, kind_of
-from pyovn.diagnostics.engine.explain.result import NOT_ALWAYS, OTHER_ZONE, PERHAPS_NOT_ALWAYS, Answer, Leads, Verdict
+from pyovn.diagnostics.engine.explain.result import (
+    NOT_ALWAYS,
+    PERHAPS_NOT_ALWAYS,
+    Answer,
+    Arrival,
+    Leads,
+    Verdict,
+)
 from pyovn.diagnostics.engine.explain.traces import trace_paths
 from pyovn.diagnostics.engine.explain.verdict import NO, YES, is_always, judged, of_any, undecided_by, verdict_after
 from pyovn.diagnostics.engine.reach.space import PORT, PROTOCOL, Box
@@ -320,11 +328,11 @@ def _apply_doubts(attempts: list[Question], answer: Answer) -> Answer:
     doubts = _relevant_doubts(all_doubts, answer.verdict)
 
     # The flows of a fork's patched feature are not the real ones, so they do not even suggest a *yes*.
-    fork_doubt = next((doubt for doubt in doubts if doubt.is_about_fork), None)
+    fork_doubt = next((doubt for doubt in doubts if doubt.kind is Kind.PATCH_OF_FORK), None)
     if fork_doubt and answer.verdict is YES:
         answer = replace(answer, notes=(f"according to the logical flows: {answer.sentence}", *answer.notes))
         answer = undecided_by(answer, fork_doubt)
-        doubts = [doubt for doubt in doubts if doubt.sentence != fork_doubt.sentence]
+        doubts = [doubt for doubt in doubts if not doubt.repeats(fork_doubt)]
 
     use_of_twin = attempts[0].pipeline
     twin_decides = answer.certain and {doubt.fate for doubt in doubts} == {Fate.UNMODELLED}
@@ -403,15 +411,7 @@ def _positive_answer(paths: list[Path]) -> Answer:
     failures = [path.losses[0] for path in paths if path.losses]
     question = working[0]
     always = is_always([path.verdict for path in paths])
-    exits = [leg.departed for attempt in working for leg in attempt.legs if leg.departed]
-    leaves_zone = any(port.kind == "remote" for port in exits)
-
-    target = question.goal.name
-    if question.there and plain_address(question.goal.name) not in ("", question.there.destination):
-        target += f" at {question.there.destination}"
-    target += _HOW_OFTEN[always]
-    if leaves_zone:
-        target += OTHER_ZONE
+    arrival = _arrival(working, always)
 
     failure_notes = []
     for failure in failures:
@@ -420,13 +420,10 @@ def _positive_answer(paths: list[Path]) -> Answer:
     hosts = {host for attempt in working for host in hosts_on_path(attempt)}
     answer = replace(
         _answer_with_path(question),
-        sentence=f"{question.start.name} reaches {target}",
-        claim=f"the configuration lets {question.start.name} reach {target}",
-        forwarder=assumed_forwarder(question),
+        sentence=f"{question.start.name} reaches {arrival.phrase}",
+        arrival=arrival,
         notes=_distinct([*failure_notes, *notes(question)]),
         always=always,
-        leaves_zone=leaves_zone,
-        target_kind=question.target,
         depends=_distinct(line for attempt in working for line in depends(attempt)),
         tunnels=_distinct(ends for attempt in working for ends in used_tunnels(attempt).values()),
         uplinks=_distinct(host for attempt in working for host in used_uplinks(attempt)),
@@ -439,6 +436,17 @@ def _positive_answer(paths: list[Path]) -> Answer:
             loss = path.losses[0]
             return with_safe_fix(path.question, replace(answer, row=loss.row, remedy=loss.remedy))
     return answer
+
+
+def _arrival(working: list[Question], always: bool | None) -> Arrival:
+    """`working` has the traces through each backend or route that works."""
+    question = working[0]
+    target = question.goal.name
+    if question.there and plain_address(question.goal.name) not in ("", question.there.destination):
+        target += f" at {question.there.destination}"
+    exits = [leg.departed for attempt in working for leg in attempt.legs if leg.departed]
+    leaves_zone = any(port.kind == "remote" for port in exits)
+    return Arrival(target + _HOW_OFTEN[always], question.target, leaves_zone, assumed_forwarder(question))
 
 
 def _negative_answer(path: Path) -> Answer:

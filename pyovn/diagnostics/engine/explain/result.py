@@ -7,6 +7,7 @@ from enum import Enum
 
 from pyovn.catalogue.fault import Fault, Row, Strength
 from pyovn.catalogue.fix import Fix, blanks_of, guesses_of, is_certain, is_testable
+from pyovn.catalogue.kinds import Kind
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
 
@@ -60,6 +61,25 @@ class Target(Enum):
     OUTSIDE = "no row"
 
 
+class Arrival(Value, frozen=True):
+    """The parts of a *yes*, from which its sentence is built."""
+
+    target: str = ""
+    """The words after "reaches", such as `web at 10.0.9.1, but only sometimes`."""
+    kind: Target = Target.OUTSIDE
+    leaves_zone: bool = False
+    """Whether it holds only as far as this availability zone shows, because a packet leaves for another."""
+    forwarder: str = ""
+    """The machine that is only assumed to forward the packets, if there is one."""
+    additions: str = ""
+    """The end of the sentence, such as `, by IPv4 only`."""
+
+    @property
+    def phrase(self) -> str:
+        """The target with its conditions."""
+        return self.target + (OTHER_ZONE if self.leaves_zone else "") + self.additions
+
+
 class Suggestion(Value, frozen=True):
     """The removal of one row, key or member that lets the traffic pass in a copy.
 
@@ -100,7 +120,9 @@ class Leads(Value, frozen=True):
         """Whether the *yes* for another state of the network is about something else, because that state lacks the
         target.
         """
-        return other.reached and self.target is not Target.OUTSIDE and other.target_kind is not self.target
+        return (
+            other.reached and self.target is not Target.OUTSIDE and (other.arrival or Arrival()).kind is not self.target
+        )
 
 
 class Answer(Value, frozen=True):
@@ -175,22 +197,14 @@ class Answer(Value, frozen=True):
     """Not in the JSON output."""
     is_for_one_family: bool = False
     """Whether a *yes* holds for only one of IPv4 and IPv6, although both ends have both."""
-    leaves_zone: bool = False
-    """Whether a *yes* holds only as far as this availability zone shows, because a packet leaves for another."""
-    target_kind: Target = Target.OUTSIDE
-    """Set only for a *yes*. Not in the JSON output."""
+    arrival: Arrival | None = None
+    """The details of a *yes* that the logical flows give. Not in the JSON output."""
     awaits_twin: bool = False
     """Whether the twin could decide the answer, but was not allowed to run. Not in the JSON output."""
     probe: ProbeResult | None = None
     """With `--probe`, the packets that were sent and their outcome."""
-    fork_doubt: str = ""
-    """The first doubt that a fork of OVN would have compiled other flows. Not in the JSON output."""
-    fork_advice: str = ""
-    """A clause with the way to remove that doubt. Not in the JSON output."""
-    claim: str = ""
-    """For a *yes*, the sentence as a statement about the configuration. Not in the JSON output."""
-    forwarder: str = ""
-    """For a *yes*, the machine that is only assumed to forward the packets. Not in the JSON output."""
+    evidence: tuple[Fault, ...] = ()
+    """All evidence that has been judged, in that order. Not in the JSON output."""
     reason: Fault | None = None
     """The evidence that heads the answer; None for a *yes* that rests on the databases alone. Not in the JSON output.
 
@@ -199,7 +213,11 @@ class Answer(Value, frozen=True):
 
     def continued(self, text: str) -> Answer:
         """The *yes* with an addition to its sentence."""
-        return replace(self, sentence=self.sentence + text, claim=self.claim and self.claim + text)
+        arrival = self.arrival and replace(self.arrival, additions=self.arrival.additions + text)
+        return replace(self, sentence=self.sentence + text, arrival=arrival)
+
+    def evidence_of(self, kind: Kind) -> Fault | None:
+        return next((fault for fault in self.evidence if fault.kind is kind), None)
 
     @property
     def reached(self) -> bool:

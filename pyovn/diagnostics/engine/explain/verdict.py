@@ -1,4 +1,16 @@
-"""Turns evidence into a verdict. No other module decides whether an answer is *yes*, *no* or *unknown*."""
+"""Turns evidence into a verdict. No other module decides whether an answer is *yes*, *no* or *unknown*.
+
+Each piece of evidence is a `Fault`. Its `fate` may change the verdict, and the piece that changes it last heads the
+answer. For example:
+
+    Evidence                                  Fate       Verdict
+    (at the start)                                       yes
+    an ACL drops it                           LOST       no
+    the receiver's port is disabled           LOST       no, with a note
+    a second ACL has the same priority        UNKNOWN    unknown, and the first ACL becomes a note
+
+A doubt about a *yes* gives `UNCONFIRMED`. That answer keeps its sentence, and its `reason` is the strongest doubt.
+"""
 
 from __future__ import annotations
 
@@ -59,12 +71,13 @@ def judged(answer: Answer, evidence: Iterable[Fault]) -> Answer:
 
     The evidence that overturns it gives the sentence, the row and the fix, and the rest are notes.
     """
+    items = tuple(evidence)
     verdict = answer.verdict
     deciding: Fault | None = None
+    doubts = [answer.reason] if answer.reason and verdict is UNCONFIRMED else []
     notes = list[str]()
     missing = list(answer.missing)
-    doubts = [answer.reason] if answer.reason and answer.verdict is UNCONFIRMED else []
-    for item in evidence:
+    for item in items:
         previous_verdict = verdict
         verdict = verdict_after([item], verdict)
         if verdict is UNCONFIRMED:
@@ -78,25 +91,27 @@ def judged(answer: Answer, evidence: Iterable[Fault]) -> Answer:
             deciding = item
         if item.missing and (item is deciding or item.fate is Fate.UNKNOWN):
             missing.append(item.missing)
-        if item.is_about_fork and not answer.fork_doubt:
-            answer = replace(answer, fork_doubt=item.evidence, fork_advice=item.advice)
 
-    reason = strongest(doubts) if verdict is UNCONFIRMED and doubts else deciding or answer.reason
-    answer = replace(answer, verdict=verdict, reason=reason, missing=tuple(dict.fromkeys(missing)))
+    answer = replace(answer, verdict=verdict, evidence=answer.evidence + items, missing=tuple(dict.fromkeys(missing)))
     if deciding is None:
-        return replace(answer, notes=tuple(dict.fromkeys([*answer.notes, *notes])))
+        answer = replace(answer, notes=tuple(dict.fromkeys([*answer.notes, *notes])))
+    else:
+        answer = _headed_by(deciding, replace(answer, notes=(*notes, *answer.notes)))
+    return replace(answer, reason=strongest(doubts)) if verdict is UNCONFIRMED and doubts else answer
 
-    other_notes = notes_besides(deciding, [*notes, *answer.notes])
+
+def _headed_by(reason: Fault, answer: Answer) -> Answer:
+    """The answer with the sentence, the row and the fix of this evidence."""
     # A fix is of no use for packets that the evidence does not even show to be lost.
-    remedy = deciding.remedy if deciding.fate in (Fate.LOST, Fate.PERHAPS_LOST) else ()
-    answer = replace(answer, sentence=deciding.sentence, row=deciding.row, remedy=remedy, notes=other_notes)
-    answer = replace(answer, claim="", forwarder="")
+    remedy = reason.remedy if reason.fate in (Fate.LOST, Fate.PERHAPS_LOST) else ()
+    answer = replace(answer, reason=reason, sentence=reason.sentence, row=reason.row, remedy=remedy, arrival=None)
+    answer = replace(answer, notes=notes_besides(reason, answer.notes))
     # These fields described the fix of the overturned answer.
     return replace(answer, owner=(), advice=(), effect="", opens=(), closes=(), changes=(), suggestion=None, leads=None)
 
 
 def undecided_by(answer: Answer, reason: Fault) -> Answer:
     """The *unknown* answer that has this reason, with the path and the notes of `answer`."""
-    if answer.verdict is UNKNOWN and answer.sentence == reason.sentence:
+    if answer.verdict is UNKNOWN and reason.repeats(answer.reason):
         return answer
     return judged(replace(answer, verdict=YES), [replace(reason, fate=Fate.PERHAPS_LOST, remedy=())])

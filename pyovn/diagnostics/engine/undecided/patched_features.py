@@ -12,6 +12,7 @@ from functools import partial
 from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fate, Fault, Row
+from pyovn.catalogue.kinds import Kind
 from pyovn.diagnostics.engine.reach.flows import tables_in
 from pyovn.diagnostics.engine.reach.match_terms import terms_of
 from pyovn.diagnostics.engine.reach.matches import groups_of, match_predicate
@@ -81,7 +82,7 @@ def _doubt(network: ReadNetwork, behavior: str, row: Row, boxes: list[Box]) -> F
     advice = ADD_SOUTHBOUND if origin.lacks_southbound else ""
     packets = tuple(dict.fromkeys(boxes))
     return Fault(
-        fact + advice, row, fate=Fate.UNKNOWN, packets=packets, is_about_fork=True, evidence=fact, advice=advice
+        fact + advice, row, fate=Fate.UNKNOWN, packets=packets, kind=Kind.PATCH_OF_FORK, evidence=fact, advice=advice
     )
 
 

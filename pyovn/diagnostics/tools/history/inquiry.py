@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import count
 from typing import NamedTuple
 
+from pyovn.catalogue.kinds import Kind
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.from_words import SERVICES, answer_to
@@ -30,7 +31,6 @@ from pyovn.diagnostics.tools.history.trial import Grade, Outcome, Trial, outcome
 from pyovn.diagnostics.tools.history.undo_fix import with_fix, with_untested_fix
 from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.diagnostics.tools.repair.side_effects import ALSO_RESTORES
-from pyovn.diagnostics.tools.repair.trial import patch_behind
 from pyovn.ovsdb.change import Change
 from pyovn.schemas import nb, sb, vswitch
 
@@ -180,8 +180,7 @@ class Inquiry:
 
     def unseen_part(self, now: Outcome) -> Unseen | None:
         """The reason why a *yes* holds only for a part of the path."""
-        if now.answer and now.answer.forwarder:
-            name = now.answer.forwarder
+        if now.answer and now.answer.arrival and (name := now.answer.arrival.forwarder):
             return Unseen(f"the traffic passes only if {name} forwards it", f"check {name} too")
         return OTHER_ZONE if self._leaves_zone(now) else None
 
@@ -279,8 +278,9 @@ def _require_upstream_features(outcomes: Iterable[Outcome]) -> None:
     with past states.
     """
     for outcome in outcomes:
-        if outcome.answer and patch_behind(outcome.answer):
-            raise Unclear(f"--history cannot compare the states of the log: {outcome.answer.fork_doubt}")
+        answer = outcome.answer
+        if answer and not answer.certain and (patch := answer.evidence_of(Kind.PATCH_OF_FORK)):
+            raise Unclear(f"--history cannot compare the states of the log: {patch.evidence}")
 
 
 def _is_group(network: ReadNetwork, word: str) -> bool:

@@ -19,7 +19,7 @@ from pyovn.catalogue.fault import Fate, Fault, Row, Strength
 from pyovn.catalogue.fix import Fix, line_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
-from pyovn.diagnostics.engine.explain.result import OTHER_ZONE, Answer, Hop
+from pyovn.diagnostics.engine.explain.result import Answer, Hop
 from pyovn.diagnostics.engine.explain.verdict import NO, UNCONFIRMED, YES, judged
 
 ANSWERED = Fate.ANSWERED
@@ -133,9 +133,12 @@ def _after_reply(answer: Answer, outcome: Outcome) -> Answer:
         note = f"the reply refutes this assumption about the outside: {answer.sentence}"
         answer = replace(answer, notes=(note, *answer.notes), depends=(), passes="", opens=(), closes=(), changes=())
 
-    sentence = answer.sentence.replace(OTHER_ZONE, "")
+    sentence = answer.sentence
     if not answer.reached:
         sentence = f"{answer.source} reaches {answer.destination}"
+    elif answer.arrival:
+        # The reply has passed any other availability zone.
+        sentence = f"{answer.source} reaches {replace(answer.arrival, leaves_zone=False).phrase}"
     answer = replace(answer, sentence=sentence + outcome.sentence, reason=outcome.evidence)
     if answer.verdict is YES:
         return answer

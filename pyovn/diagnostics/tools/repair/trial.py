@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import NamedTuple, TypeAlias
 
 from pyovn.catalogue.fix import Fix, is_testable, line_of, notes_of
+from pyovn.catalogue.kinds import Kind
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.outdated import NOT_COMPILED
@@ -152,7 +153,8 @@ def _effect_if_hosts_must_act(original: Answer, with_hosts: Answer) -> str:
 
 def patch_behind(answer: Answer) -> str:
     """The reason why an answer in a copy is not certain, if that is a patch of a fork."""
-    return "" if answer.certain else answer.fork_doubt + answer.fork_advice
+    patch = None if answer.certain else answer.evidence_of(Kind.PATCH_OF_FORK)
+    return patch.sentence if patch else ""
 
 
 def _always_passes(answer: Answer) -> bool:
@@ -168,7 +170,7 @@ def _effect_of_success(after: Answer, assumed: Sequence[str]) -> str:
         effect += ", but perhaps not through every backend or route"
     if not after.certain:
         effect += f", but that is not certain: {after.notes[-1]}"
-    return effect + OTHER_ZONE if after.leaves_zone else effect
+    return effect + OTHER_ZONE if after.arrival and after.arrival.leaves_zone else effect
 
 
 def _withhold_fix(found: Answer, effect: str) -> Answer:
