@@ -9,7 +9,8 @@ from pyovn.diagnostics.engine.explain.result import Answer, Hop
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
 )
-from pyovn.diagnostics.tools.doctor.path import TUNNELS, UNDERLAY, UPLINKS, LocalFault, with_faults
+from pyovn.diagnostics.tools.doctor.path import LocalFault, with_faults
+from pyovn.diagnostics.tools.doctor.report import TUNNELS, UNDERLAY, UPLINKS
 from tests.diagnostics.why.small_network import in_lab
 
 
@@ -27,11 +28,9 @@ from tests.diagnostics.why.small_network import in_lab
 def test_fault_of_a_link_counts_only_if_the_path_uses_that_link(hosts, tunnels, uplinks, doubting):
     way = tuple(Hop("switch", "web", host) for host in hosts.split())
     answer = Answer("a", "b", "icmp", "a reaches b", way, tunnels=tuple(tunnels), uplinks=tuple(uplinks.split()))
-    faults = (
-        LocalFault("h1", check, host_fault("problem", "evidence", command("true")))
-        for check in (TUNNELS, UPLINKS, UNDERLAY)
-    )
-    assert [fault.check.name for fault in faults if not with_faults(answer, [fault]).certain] == doubting.split()
+    finding = host_fault("problem", "evidence", command("true"))
+    for name, check in {"tunnels": TUNNELS, "uplinks": UPLINKS, "underlay": UNDERLAY}.items():
+        assert with_faults(answer, [LocalFault("h1", check, finding)]).certain == (name not in doubting), name
 
 
 def test_answer_lists_the_tunnels_of_its_path():

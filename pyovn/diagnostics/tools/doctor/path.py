@@ -1,11 +1,13 @@
-"""Finds the local faults that can change an answer of `pyovn why`."""
+"""Adds the faults of this machine to an answer of `pyovn why`.
+
+It runs those checks of `report.py` that have `in_why`, and keeps the faults that are on the packet's path. For example,
+if the uplink of n1 is down, `why vm1 internet` on n1 begins with that, while `why vm1 vm2` is still a *yes*.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 from contextlib import suppress
-from enum import Flag, auto
-from functools import partial
 from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fate, Fault, Row
@@ -15,6 +17,7 @@ from pyovn.diagnostics.engine.explain.result import Answer, Hop, notes_besides
 from pyovn.diagnostics.engine.explain.verdict import judged
 from pyovn.diagnostics.tools.doctor.daemons import local_northd
 from pyovn.diagnostics.tools.doctor.findings import is_symptom
+from pyovn.diagnostics.tools.doctor.in_why import InWhy, Link
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.services import with_own_service
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
@@ -22,67 +25,11 @@ from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
 
 
-class Link(Flag):
-    """The links of a host that a packet can use."""
-
-    NONE = 0
-    TUNNEL = auto()
-    UPLINK = auto()
-
-
-class LocalCheck(NamedTuple):
-    """A check that `pyovn why` runs, with the meaning of its findings for an answer."""
-
-    name: str
-    """Its name in the doctor's `CHECKS`, unless it is only a part of one of them."""
-    explains_no: bool = False
-    """Whether its fault can be the real cause when the databases give a *no*."""
-    misleads: bool = False
-    """Whether its fault makes the databases unreliable: the recorded BFD states and port bindings may then differ from
-    how packets are really forwarded.
-    """
-    links: Link = Link.NONE
-    """If the fault concerns only some links of the host, those links."""
-    has_relevant_notes: bool = False
-    """Whether the path of an answer can show that a note is a fault after all."""
-    reaches_subports: bool = True
-    """Whether the fault of a port also concerns the ports that use its device."""
-    is_about_bridged_frames: bool = False
-    """Whether the fault of a port concerns only the frames that reach it over a provider bridge."""
-
-
-NORTHD = LocalCheck("ovn-northd")
-ENDPOINT = LocalCheck("endpoint", explains_no=True)
-TUNNELS = LocalCheck("tunnels", links=Link.TUNNEL)
-UPLINKS = LocalCheck("uplinks", links=Link.UPLINK, has_relevant_notes=True)
-UNDERLAY = LocalCheck("underlay", links=Link.TUNNEL | Link.UPLINK)
-FLOWS = LocalCheck("flows")
-CHECKS = (
-    LocalCheck("switch", explains_no=True, misleads=True),
-    LocalCheck("identity", explains_no=True, misleads=True),
-    ENDPOINT,
-    LocalCheck("ovn-controller", explains_no=True),
-    TUNNELS,
-    UPLINKS,
-    UNDERLAY,
-    FLOWS,
-    LocalCheck("OpenFlow ports"),
-    LocalCheck("VM devices"),
-    LocalCheck("conntrack", reaches_subports=False),
-    LocalCheck("MAC bindings", explains_no=True),
-    LocalCheck("MAC tables", has_relevant_notes=True, is_about_bridged_frames=True),
-)
-"""The doctor checks that `pyovn why` runs. It skips the other checks, because it sees their faults in the databases
-anyway. `UNDERLAY` and `ENDPOINT` are the parts of the doctor's `uplinks` and `tunnels` that concern the tunnel
-endpoints. A cause comes before its consequences.
-"""
-
-
 class LocalFault(NamedTuple):
     """A finding on this machine. `host` is empty if it concerns the central node."""
 
     host: str
-    check: LocalCheck
+    check: InWhy
     finding: Fault
     subports: Collection[str] = ()
     """The logical ports that use the device of the finding's port, and so share its fault."""
@@ -95,41 +42,30 @@ class LocalFault(NamedTuple):
 
 
 def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
-    """The faults on this machine: that of `ovn-northd` if it should run here, and with `as_host` the findings of the
-    `CHECKS`.
-    """
+    """The fault of `ovn-northd` if it should run here, and with `as_host` the faults of the host."""
     with suppress(CannotCheck):
         if node.expects_northd and (finding := local_northd(node)):
-            yield LocalFault("", NORTHD, with_own_service(node, finding))
-    if not as_host or not node.is_host:
-        return
-    # Import late: a central node does not need these modules, and loading them would delay every answer.
-    from pyovn.diagnostics.tools.doctor import report
-    from pyovn.diagnostics.tools.doctor.physical import down_underlay, flows, uplinks
-    from pyovn.diagnostics.tools.doctor.tunnels import tunnel_faults, wrong_endpoints
+            yield LocalFault("", InWhy(), with_own_service(node, finding))
+    if as_host and node.is_host:
+        yield from _host_faults(node)
 
-    endpoints = report.result_of(ENDPOINT.name, wrong_endpoints, node)
-    parts: dict[LocalCheck, report.Test] = {
-        ENDPOINT: lambda _: iter(endpoints.findings),
-        TUNNELS: partial(tunnel_faults, has_wrong_endpoint=bool(endpoints.findings)),
-        UPLINKS: partial(uplinks, with_underlay=False),
-        UNDERLAY: down_underlay,
-        FLOWS: partial(flows, with_comparison=False),
-    }
+
+def _host_faults(node: Node) -> list[LocalFault]:
+    # Import late: a central node does not need these modules, and loading them would delay every answer.
+    from pyovn.diagnostics.tools.doctor.report import findings_for_why, has_wrong_endpoint
+
     faults = list[LocalFault]()
-    subports = dict[str, list[str]]()
     with suppress(CannotCheck):
-        host = _host_name(node, has_wrong_endpoint=bool(endpoints.findings))
+        host = _host_name(node, has_wrong_endpoint=has_wrong_endpoint(node))
         plugged = {*node.plugged, *(row.name for row in node.plugged.values())}
-        for check in CHECKS:
-            result = report.result_of(check.name, parts.get(check) or report.CHECKS[check.name].test, node)
-            findings = [*result.findings, *result.notes] if check.has_relevant_notes else result.findings
-            faults += (
-                LocalFault(host, check, each, peer=_host_with(node, each.peer), plugged=plugged) for each in findings
-            )
+        for check, finding in findings_for_why(node):
+            faults.append(LocalFault(host, check, finding, peer=_host_with(node, finding.peer), plugged=plugged))
+
         subports = _subports(node, {fault.finding.port for fault in faults if fault.finding.port})
-    for fault in faults:
-        yield fault._replace(subports=subports.get(fault.finding.port, ())) if fault.check.reaches_subports else fault
+        for position, fault in enumerate(faults):
+            if fault.check.reaches_subports:
+                faults[position] = fault._replace(subports=subports.get(fault.finding.port, ()))
+    return faults
 
 
 def _host_with(node: Node, endpoint: str) -> str:
@@ -169,32 +105,37 @@ def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
 
     Any host fault turns a *yes* into *unknown*. A fault of a check that `misleads` also turns a *no* into *unknown*.
     """
-    possible = (fault for fault in faults if not fault.host or answer.reached or fault.check.explains_no)
-    relevant = [fault for fault in possible if not fault.host or _is_on_path(answer, fault)]
-    relevant += [
-        fault
-        for fault in faults
-        if fault not in relevant and (_breaks_tunnel(answer, fault) or _is_unclaimed(answer, fault))
-    ]
     # Without ovn-northd, the hosts still forward as the southbound database says.
-    of_northd = (f"{fault.finding.sentence}: {labelled(fault.finding.fix)}" for fault in relevant if not fault.host)
-    on_host = sorted((fault for fault in relevant if fault.host), key=lambda fault: is_symptom(fault.finding))
-    evidence = list(_as_evidence(on_host))
+    of_northd = [f"{fault.finding.sentence}: {labelled(fault.finding.fix)}" for fault in faults if not fault.host]
     answer = replace(answer, notes=(*answer.notes, *of_northd))
-    if not on_host or not (answer.reached or _is_tunnel_down(answer) or _is_unclaimed(answer, on_host[0])):
-        return judged(answer, evidence)
 
-    # The databases show at most that this host is silent, and its own checks show why.
-    cause = on_host[0]
+    relevant = _relevant(answer, [fault for fault in faults if fault.host])
+    evidence = list(_as_evidence(relevant))
+    if relevant and (answer.reached or _is_tunnel_down(answer) or _is_unclaimed(answer, relevant[0])):
+        return _with_cause(answer, relevant[0], evidence)
+    return judged(answer, evidence)
+
+
+def _relevant(answer: Answer, faults: list[LocalFault]) -> list[LocalFault]:
+    """The faults of the host that concern an answer. Causes come before symptoms."""
+    relevant = [fault for fault in faults if (answer.reached or fault.check.explains_no) and _is_on_path(answer, fault)]
+    others = [fault for fault in faults if fault not in relevant]
+    relevant += [fault for fault in others if _breaks_tunnel(answer, fault) or _is_unclaimed(answer, fault)]
+    return sorted(relevant, key=lambda fault: is_symptom(fault.finding))
+
+
+def _with_cause(answer: Answer, cause: LocalFault, evidence: list[Fault]) -> Answer:
+    """The answer if the databases show at most that this host is silent, and its own checks show why.
+
+    The first of the `evidence` is that of the `cause`.
+    """
     sentence = f"on {cause.host}, {cause.finding.sentence}"
-    own_evidence = replace(evidence[0], sentence=sentence)
-    found = judged(answer, [own_evidence, *evidence[1:]])
-    found = replace(found, row=Row("Chassis", cause.host, ""), remedy=cause.finding.remedy, leads=None, passes="")
-    reason = replace(cause.finding, sentence=sentence, row=found.row)
-    if found.reached:
-        return replace(found, reason=reason)
-    notes = found.notes if found.reason is own_evidence else (f"as a result, {found.sentence}", *found.notes)
-    return replace(found, sentence=sentence, reason=reason, notes=notes_besides(reason, notes))
+    reason = replace(cause.finding, sentence=sentence, row=Row("Chassis", cause.host, ""))
+    answer = judged(answer, [replace(evidence[0], sentence=sentence), *evidence[1:]])
+    if not answer.reached:
+        notes = answer.notes if reason.repeats(answer.reason) else (f"as a result, {answer.sentence}", *answer.notes)
+        answer = replace(answer, sentence=sentence, notes=notes_besides(reason, notes))
+    return replace(answer, reason=reason, row=reason.row, remedy=reason.remedy, leads=None, passes="")
 
 
 def _is_tunnel_down(answer: Answer) -> bool:

@@ -1,9 +1,10 @@
-"""The list of checks, and their results."""
+"""The one list of checks, for `pyovn doctor` and for `pyovn why`, and their results."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from enum import Enum
+from functools import partial
 from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fault
@@ -27,6 +28,7 @@ from pyovn.diagnostics.tools.doctor.copies import database_files
 from pyovn.diagnostics.tools.doctor.findings import (
     are_only_symptoms,
 )
+from pyovn.diagnostics.tools.doctor.in_why import InWhy, Link, Test
 from pyovn.diagnostics.tools.doctor.liveness import other_hosts
 from pyovn.diagnostics.tools.doctor.mac_tables import mac_tables
 from pyovn.diagnostics.tools.doctor.node import Node
@@ -34,7 +36,6 @@ from pyovn.diagnostics.tools.doctor.owners import with_owners_fix
 from pyovn.diagnostics.tools.doctor.services import with_own_service
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 
-Test = Callable[[Node], Iterator[Fault]]
 CHANGE_S = 3
 """The time that a change in progress gets to finish, such as the start or migration of a VM."""
 
@@ -67,36 +68,58 @@ class Check(NamedTuple):
     """Whether an unfinished restart of the switch causes faults of this check."""
     sees_changes: bool = False
     """Whether a change in progress looks like a fault."""
+    in_why: Sequence[InWhy] = ()
+    """If `pyovn why` runs the check on a host, the meaning of its faults, or of those of each of its parts. Leave it
+    empty if the databases show these faults anyway.
+    """
 
+
+def has_wrong_endpoint(node: Node) -> bool:
+    return bool(_run("tunnels", tunnels.wrong_endpoints, node).findings)
+
+
+def _tunnels_without_endpoint(node: Node) -> Iterator[Fault]:
+    return tunnels.tunnel_faults(node, has_wrong_endpoint=has_wrong_endpoint(node))
+
+
+_OF_WHOLE_HOST = InWhy(causes_others=True, explains_no=True, misleads=True)
+_ENDPOINT = InWhy(tunnels.wrong_endpoints, causes_others=True, explains_no=True)
+TUNNELS = InWhy(_tunnels_without_endpoint, links=Link.TUNNEL)
+UPLINKS = InWhy(partial(physical.uplinks, with_underlay=False), links=Link.UPLINK, has_relevant_notes=True)
+UNDERLAY = InWhy(physical.down_underlay, links=Link.TUNNEL | Link.UPLINK)
+_FLOWS = InWhy(partial(physical.flows, with_comparison=False))
+_MAC_TABLES = InWhy(has_relevant_notes=True, is_about_bridged_frames=True)
 
 CHECKS = {
     "cluster": Check(redundancy.clusters, Role.CLUSTER_MEMBER),
     "replication": Check(redundancy.replication, Role.COPY),
     "central daemons": Check(daemons.central_daemons, Role.CENTRAL_SERVERS),
     "database files": Check(database_files, Role.NORTHBOUND_FILE),
-    "switch": Check(daemons.switch_daemons, Role.HOST),
-    "ovn-controller": Check(daemons.controller, Role.HOST, needs_flows=True),
+    "switch": Check(daemons.switch_daemons, Role.HOST, in_why=[_OF_WHOLE_HOST]),
+    "ovn-controller": Check(daemons.controller, Role.HOST, needs_flows=True, in_why=[InWhy(explains_no=True)]),
     "southbound listeners": Check(listeners.southbound_listeners, Role.SOUTHBOUND_SERVER),
     "relay listeners": Check(listeners.relay_listeners, Role.RELAY),
     "other hosts": Check(other_hosts, Role.CENTRAL),
     "gateways": Check(tunnels.gateways, Role.CENTRAL, sees_changes=True),
-    "identity": Check(tunnels.identity, Role.HOST),
-    "tunnels": Check(tunnels.endpoint, Role.HOST, needs_flows=True, sees_changes=True),
+    "identity": Check(tunnels.identity, Role.HOST, in_why=[_OF_WHOLE_HOST]),
+    "tunnels": Check(tunnels.endpoint, Role.HOST, needs_flows=True, sees_changes=True, in_why=[_ENDPOINT, TUNNELS]),
     "transport zones": Check(tunnels.transport_zones, Role.HOST),
     "bridge mappings": Check(physical.mappings, Role.HOST),
-    "uplinks": Check(physical.uplinks, Role.HOST),
+    "uplinks": Check(physical.uplinks, Role.HOST, in_why=[UPLINKS, UNDERLAY]),
     "gateway failover": Check(yielding.own_gateway, Role.YIELDING_HOST),
-    "flows": Check(physical.flows, Role.HOST, needs_flows=True, sees_changes=True),
-    "OpenFlow ports": Check(port_config.dropping_ports, Role.HOST),
+    "flows": Check(physical.flows, Role.HOST, needs_flows=True, sees_changes=True, in_why=[_FLOWS]),
+    "OpenFlow ports": Check(port_config.dropping_ports, Role.HOST, in_why=[InWhy()]),
     "MTUs": Check(mtus.mtus, Role.HOST),
-    "VM devices": Check(ports.devices, Role.HOST, sees_changes=True),
+    "VM devices": Check(ports.devices, Role.HOST, sees_changes=True, in_why=[InWhy()]),
     "port bindings": Check(ports.bindings, Role.HOST, needs_flows=True, sees_changes=True),
-    "conntrack": Check(datapath.conntrack, Role.HOST),
+    "conntrack": Check(datapath.conntrack, Role.HOST, in_why=[InWhy(reaches_subports=False)]),
     "slow path": Check(datapath.slow_path, Role.HOST),
     "IPsec": Check(optional.ipsec, Role.IPSEC_HOST),
     "ovn-ic": Check(optional.interconnection, Role.INTERCONNECTION),
-    "MAC bindings": Check(physical.mac_bindings, Role.HOST_OR_CENTRAL, sees_changes=True),
-    "MAC tables": Check(mac_tables, Role.HOST),
+    "MAC bindings": Check(
+        physical.mac_bindings, Role.HOST_OR_CENTRAL, sees_changes=True, in_why=[InWhy(explains_no=True)]
+    ),
+    "MAC tables": Check(mac_tables, Role.HOST, in_why=[_MAC_TABLES]),
     "disk space": Check(daemons.disk_space, Role.DATABASE_FILES),
     "replacements": Check(replaced.replacements, Role.REPLACED),
     "certificates": Check(tls_files.certificates, Role.ANY),
@@ -134,6 +157,21 @@ def examine(node: Node, *, probe: bool) -> list[Result]:
         for name in doubted:
             results[name] = _lasting(results[name], result_of(name, CHECKS[name].test, later))
     return sorted(results.values(), key=lambda result: are_only_symptoms(result.findings))
+
+
+def findings_for_why(node: Node) -> Iterator[tuple[InWhy, Fault]]:
+    """The findings of the checks that `pyovn why` runs on a host, each with its meaning. Causes come first."""
+    for causes_others in (True, False):
+        for name, check in CHECKS.items():
+            for part in check.in_why:
+                if part.causes_others == causes_others:
+                    yield from ((part, finding) for finding in _findings_of_part(name, part, node))
+
+
+def _findings_of_part(name: str, part: InWhy, node: Node) -> list[Fault]:
+    test = part.test or CHECKS[name].test
+    result = _run(name, test, node) if part.causes_others else result_of(name, test, node)
+    return [*result.findings, *result.notes] if part.has_relevant_notes else result.findings
 
 
 def _roles(node: Node, *, probe: bool) -> set[Role]:
@@ -182,6 +220,10 @@ def result_of(name: str, check: Test, node: Node) -> Result:
     """Run one check, and record a `CannotCheck` as the reason why it did not finish."""
     if name in CHECKS and CHECKS[name].needs_flows and node.is_restart_unfinished:
         return Result(name, [], "the restart of the switch is not finished")
+    return _run(name, check, node)
+
+
+def _run(name: str, check: Test, node: Node) -> Result:
     findings = list[Fault]()
     notes = list[Fault]()
     try:
