@@ -15,9 +15,10 @@ from pyovn.cli.nbctl.problems import ProblemEntry, Summary
 from pyovn.cli.why.check import CheckSummary
 from pyovn.cli.why.preview import PreviewSummary
 from pyovn.cli.why.text import is_in_json
-from pyovn.diagnostics.engine.explain.listing import TrafficLine, TrafficTable
+from pyovn.diagnostics.engine.explain.listing import TrafficTable
 from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
 from pyovn.diagnostics.engine.explain.result import Answer, Hop, Suggestion, Verdict
+from pyovn.diagnostics.engine.explain.traffic_lines import TrafficLine
 from pyovn.diagnostics.tools.history.result import History, Transaction, WithHistory
 from pyovn.diagnostics.tools.policy.consequences import Consequences, FlowChange, NewProblem
 from pyovn.diagnostics.tools.policy.dependencies import Dependency

@@ -17,7 +17,7 @@ from pyovn.cli.why.text import HEADING, MAX_LINES, as_json, as_text, fields_of, 
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
 from pyovn.core.value import Value, replace
-from pyovn.diagnostics.engine.explain.listing import TrafficLine
+from pyovn.diagnostics.engine.explain.traffic_lines import TrafficLine
 from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.diagnostics.model.database.row_changes import change_lines
 from pyovn.diagnostics.model.database.scratch import copy_of, scratch

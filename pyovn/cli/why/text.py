@@ -15,7 +15,8 @@ from pyovn.core.printable import printable
 from pyovn.diagnostics.engine.explain.result import MAX_NAMES, OTHER_ZONE, Answer, Hop, Verdict, notes_besides
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.engine.explain.listing import TrafficLine, TrafficTable
+    from pyovn.diagnostics.engine.explain.listing import TrafficTable
+    from pyovn.diagnostics.engine.explain.traffic_lines import TrafficLine
     from pyovn.diagnostics.tools.policy.expectations import CheckResult
 
 MAX_LINES = 12

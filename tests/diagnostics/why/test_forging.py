@@ -12,7 +12,7 @@ from operator import attrgetter
 
 import pytest
 
-from pyovn.diagnostics.engine.explain.listing import lines
+from pyovn.diagnostics.engine.explain.traffic_lines import lines
 from pyovn.diagnostics.engine.reach.forging import OUTSIDE_ROUTER, Attack
 from pyovn.diagnostics.engine.reach.space import SENDER, members
 from pyovn.diagnostics.engine.reach.traffic import ALL

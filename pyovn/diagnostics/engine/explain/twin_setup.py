@@ -1,4 +1,15 @@
-"""Chooses the datapaths, hosts and machines that a twin needs for a question."""
+"""Chooses the datapaths, hosts and machines that a twin needs for a question.
+
+A twin runs real switches, so it must be small. For example, for `why vm1 internet` in a cloud of 100 hosts:
+
+    vm1 on n1 ─ web ─ r1, with its gateway on n2 ─ provider network ─ other tenants
+
+    Datapaths    web, r1, the provider network and r1's other switches, but not the other tenants
+    Machines     vm1, and one machine that stands for all on the physical network
+    Hosts        n1 and n2, and one bystander that sees the physical network's broadcasts
+
+The engine's traces say how the machines behave: which next hop each uses, and where the physical routers forward.
+"""
 
 from __future__ import annotations
 
@@ -45,6 +56,7 @@ from pyovn.diagnostics.model.outside.routers import (
 )
 from pyovn.diagnostics.model.outside.segments import joined, l2_segment, physical_ports, segment_name
 from pyovn.logical.sets import contains
+from pyovn.ovsdb.row import Table
 from pyovn.packet import slot
 from pyovn.packet.flow import ICMP
 from pyovn.schemas import sb
@@ -59,38 +71,48 @@ _GATEWAYS = ("chassisredirect", "l3gateway", "l2gateway", "external")
 def connection_of(attempts: Sequence[Question]) -> Connection:
     """The connection for a question, from its traces through each backend or route. Raises `NoTwin`."""
     question = attempts[0]
-    network = attempts[0].network
-    there = attempts[0].there
+    network = question.network
+    there = question.there
     if there is None or not there.next_hop:
         raise NoTwin("the sender has no route")
-
     legs = [leg for attempt in attempts for leg in attempt.legs]
-    for leg in legs:
-        passed = {table.datapath.uuid for table in leg.tables}
-        is_joined = any(home.datapath in passed for uuid in passed for home in network.homes(uuid).values())
-        if is_joined or any(port.kind == "remote" for port in (leg.port, *present(leg.departed))):
-            raise NoTwin("the path passes another availability zone")
-        if any(table.packet[HOST] == NO_HOST for table in leg.tables):
-            raise NoTwin("a port of the path is not bound to a host")
-    for request, reply in ((attempt.there, attempt.back) for attempt in attempts):
-        if request and reply and reply.arrived and (reply.port, reply.departed) != (request.departed, request.port):
-            raise NoTwin("physical routers take the reply through another network")
+    _check_paths(attempts, legs)
+
     datapaths = _datapaths(question, there, legs)
     ports = [port for datapath in sorted(datapaths) for port in network.ports(datapath)]
     machines = _machines(question, there, legs, ports)
     hosts = {machine.attachment.host for machine in machines}
-    hosts |= {
-        port.chassis for port in ports if port.kind in _GATEWAYS and (network.peer(port) or port).datapath in datapaths
-    }
-    is_on_wire = any(network.localnets(table.datapath.uuid) for leg in legs for table in leg.tables)
+    for port in ports:
+        if port.kind in _GATEWAYS and (network.peer(port) or port).datapath in datapaths:
+            hosts.add(port.chassis)
+    is_on_wire = any(network.localnets(step.datapath.uuid) for leg in legs for step in leg.tables)
     bystanders = _bystander(network, ports, hosts) if is_on_wire else {}
-    # The parent of a subport can be on a switch that the connection does not pass.
-    datapaths |= {port.datapath for machine in machines if (port := network.port(machine.attachment.port))}
+    for machine in machines:
+        # The parent of a subport can be on a switch that the connection does not pass.
+        if plugged := network.port(machine.attachment.port):
+            datapaths.add(plugged.datapath)
+
     requests = _requests(question, there, ROUNDS * len(attempts))
-    same = {name: entry.networks[0] for entry in network.outside.segment for name in entry.networks}
-    return Connection(
-        datapaths, hosts - {""}, machines, requests, _Behavior(question, legs, machines), same, bystanders
-    )
+    behavior = _Behavior(question, legs, machines)
+    # The physical networks of one segment all get the name of the first.
+    segment_names = {name: entry.networks[0] for entry in network.outside.segment for name in entry.networks}
+    return Connection(datapaths, hosts - {""}, machines, requests, behavior, segment_names, bystanders)
+
+
+def _check_paths(attempts: Sequence[Question], legs: list[Leg]) -> None:
+    """Raise `NoTwin` if a path needs something that a copy of the hosts lacks."""
+    network = attempts[0].network
+    for leg in legs:
+        passed = {step.datapath.uuid for step in leg.tables}
+        is_joined = any(home.datapath in passed for uuid in passed for home in network.homes(uuid).values())
+        if is_joined or any(port.kind == "remote" for port in (leg.port, *present(leg.departed))):
+            raise NoTwin("the path passes another availability zone")
+        if any(step.packet[HOST] == NO_HOST for step in leg.tables):
+            raise NoTwin("a port of the path is not bound to a host")
+    for attempt in attempts:
+        request, reply = attempt.there, attempt.back
+        if request and reply and reply.arrived and (reply.port, reply.departed) != (request.departed, request.port):
+            raise NoTwin("physical routers take the reply through another network")
 
 
 def _requests(question: Question, there: Leg, count: int) -> list[Packet]:
@@ -133,15 +155,16 @@ def _bystander(network: ReadNetwork, ports: list[LogicalPort], hosts: set[str]) 
 
 
 def _standby_hosts(network: ReadNetwork, port: LogicalPort) -> list[str]:
-    uuids = [port.uuid]
-    for table, column in (
-        (sb.PortBinding, "ha_chassis_group"),
-        (sb.HAChassisGroup, "ha_chassis"),
-        (sb.HAChassis, "chassis"),
-    ):
-        found = network.southbound.fetch(table, [["_uuid", "==", ["uuid", uuid]] for uuid in uuids], ("_uuid", column))
-        uuids = [uuid for row in chain(*found) for uuid in elements(row, column)]
-    return uuids
+    """The UUIDs of the chassis in the HA chassis group of a gateway port."""
+    groups = _referred(network, sb.PortBinding, [port.uuid], "ha_chassis_group")
+    members = _referred(network, sb.HAChassisGroup, groups, "ha_chassis")
+    return _referred(network, sb.HAChassis, members, "chassis")
+
+
+def _referred(network: ReadNetwork, table: type[Table], uuids: list[str], column: str) -> list[str]:
+    """The UUIDs in a column of some southbound rows."""
+    results = network.southbound.fetch(table, [["_uuid", "==", ["uuid", uuid]] for uuid in uuids], ("_uuid", column))
+    return [uuid for row in chain(*results) for uuid in elements(row, column)]
 
 
 def _datapaths(question: Question, there: Leg, legs: list[Leg]) -> set[str]:
@@ -160,18 +183,27 @@ def _machines(question: Question, there: Leg, legs: list[Leg], ports: list[Logic
     receivers = {question.goal.port, *(leg.departed for leg in legs)}
     for address in translated_to(network, there.destination):
         receivers.update(owners(network, address))
+
     machines = [sender]
     for port in ports:
         if port.kind in MACHINES and port in receivers and port is not question.start.port:
+            arrivals = [leg for leg in legs if leg.arrived and leg.departed is port]
             if attachment := _attachment(network, port, sender):
-                machines.append(
-                    _machine(question, port, attachment, [leg for leg in legs if leg.arrived and leg.departed is port])
-                )
-        elif (port.kind == "localnet" and network.segment(port)[0]) or (port.kind in PHYSICAL and port.chassis):
+                machines.append(_machine(question, port, attachment, arrivals))
+        elif _leads_outside(network, port):
             outside = _outside(question, port, ports)
             if all(machine.name != outside.name for machine in machines):
                 machines.append(outside)
     return machines
+
+
+def _leads_outside(network: ReadNetwork, port: LogicalPort) -> bool:
+    """Whether a port names a physical network, or is an L2 or VTEP gateway that has a host."""
+    if port.kind == "localnet":
+        physical_network, _ = network.segment(port)
+        if physical_network:
+            return True
+    return port.kind in PHYSICAL and bool(port.chassis)
 
 
 def _with_neighbors(network: ReadNetwork, datapaths: set[str]) -> set[str]:
@@ -225,41 +257,41 @@ def _machine(question: Question, port: LogicalPort, attachment: Attachment, arri
         if not question.goal.port and leg.seen_destination == leg.destination:
             addresses.add(address_of(leg.destination).ip)
             macs += (leg.tables[-1].packet[slot.ETH_DST],)
-    return Identity(
-        called(port), attachment, mac_in((*port.addresses, *port.security)), addresses.__contains__, macs.__contains__
-    )
+    own_mac = mac_in((*port.addresses, *port.security))
+    return Identity(called(port), attachment, own_mac, lambda ip: ip in addresses, lambda mac: mac in macs)
 
 
 def _outside(question: Question, port: LogicalPort, ports: list[LogicalPort]) -> Identity:
-    """One machine for all those behind a port to a physical network.
+    """One machine for all those behind a port to a physical network. `ports` are all ports of the twin.
 
     It has each address that is not known to be elsewhere.
     """
     network = question.network
-    name, vlan = l2_segment(question.network, port)
 
     def has_ip(ip: int) -> bool:
         text = text_of(ip, ipv6=question.ipv6)
-        is_elsewhere = contains(addresses_elsewhere(network, port), ip) or is_inside_address(
+        if contains(addresses_elsewhere(network, port), ip) or is_inside_address(
             network, End(text, text, None, (text,))
-        )
+        ):
+            return False
         # Besides the stated machines, only the addresses of the connection can be behind a complete segment.
         is_used = any(text in (leg.source, leg.seen_destination) for leg in question.legs)
-        is_elsewhere |= absent_from_segment(network, port).has(ip) and not is_used
-        return not is_elsewhere and not any(owner in ports for owner in owners(network, text))
+        if absent_from_segment(network, port).has(ip) and not is_used:
+            return False
+        return not any(owner in ports for owner in owners(network, text))
 
     def has_mac(mac: int) -> bool:
         return mac not in external_macs(network) and not any(mac in macs_in(each.addresses) for each in ports)
 
-    if not name and port.kind != "vtep":
-        raise NoTwin(f"{port.name} names no physical network")
     if port.kind == "vtep":
         return Identity(
             f"a machine behind {port.name}", Attachment(port.name, port.chassis), UNKNOWN_MAC, has_ip, has_mac
         )
-    return Identity(
-        f"a machine on {segment_name((name, vlan))}", Attachment(network=name, vlan=vlan), UNKNOWN_MAC, has_ip, has_mac
-    )
+    name, vlan = l2_segment(network, port)
+    if not name:
+        raise NoTwin(f"{port.name} names no physical network")
+    attachment = Attachment(network=name, vlan=vlan)
+    return Identity(f"a machine on {segment_name((name, vlan))}", attachment, UNKNOWN_MAC, has_ip, has_mac)
 
 
 class _Behavior:
@@ -269,55 +301,56 @@ class _Behavior:
 
     def __init__(self, question: Question, legs: list[Leg], machines: list[Identity]) -> None:
         self._question = question
+        self._network = question.network
         self._machines = machines
         self._destination = address_of(legs[0].destination).ip
-        self._ports = {leg.tables[-1].packet[slot.TP_DST] for leg in legs if leg.arrived}
+        self._listening_ports = {leg.tables[-1].packet[slot.TP_DST] for leg in legs if leg.arrived}
         """The L4 ports on which the receivers listen, if the engine has found any."""
-        self._unrouted = {
-            (address_of(leg.source).ip, address_of(leg.destination).ip) for leg in legs if not leg.next_hop
-        }
-        self._routes = {
-            (address_of(leg.source).ip, address_of(leg.destination).ip): leg for leg in reversed(legs) if leg.next_hop
-        }
+        self._routed: dict[tuple[int, int], Leg] = {}
+        """The first trace for each source and destination for which the sender has a route."""
+        self._unrouted: set[tuple[int, int]] = set()
+        for leg in legs:
+            addresses = address_of(leg.source).ip, address_of(leg.destination).ip
+            if leg.next_hop:
+                self._routed.setdefault(addresses, leg)
+            else:
+                self._unrouted.add(addresses)
 
     def next_hop(self, machine: Identity, packet: Packet) -> NextHop | None:
-        leg = self._routes.get((packet.source, packet.destination))
+        leg = self._routed.get((packet.source, packet.destination))
         if leg is None:
             return None
         hop = address_of(leg.next_hop).ip
-        network = self._question.network
-        subnets = [
-            own for _, own in network.routers(leg.port.datapath) if own.covers(PortAddress(hop, packet.is_ipv6, -1))
-        ]
-        if (
-            leg.port.kind not in PHYSICAL
-            or not subnets
-            or subnets[0].covers(PortAddress(packet.source, packet.is_ipv6, -1))
-        ):
+        hop_address = PortAddress(hop, packet.is_ipv6, -1)
+        source = PortAddress(packet.source, packet.is_ipv6, -1)
+        subnet = next((own for _, own in self._network.routers(leg.port.datapath) if own.covers(hop_address)), None)
+        if leg.port.kind not in PHYSICAL or subnet is None or subnet.covers(source):
             return NextHop(hop, packet.source)
-        # A router outside forwards the packet, and asks from its own address.
-        gateways = (each.ip for each in external_gateways(network, leg.port.datapath) if subnets[0].covers(each))
-        return NextHop(hop, next(gateways, hop ^ 1))
+
+        # A router outside forwards the packet, and asks from its own address. If that is not known, the address beside
+        # the next hop will do.
+        gateways = [each.ip for each in external_gateways(self._network, leg.port.datapath) if subnet.covers(each)]
+        return NextHop(hop, gateways[0] if gateways else hop ^ 1)
 
     def serves(self, machine: Identity, packet: Packet) -> bool:
         goal = self._question.goal
         if (packet.destination, packet.source) in self._unrouted:
             return False
-        if self._ports and packet.protocol != ICMP and packet.destination_port not in self._ports:
+        if self._listening_ports and packet.protocol != ICMP and packet.destination_port not in self._listening_ports:
+            return False
+        if not machine.has_ip(packet.destination):
             return False
         if goal.port is not None:
-            return machine.name == called(goal.port) and machine.has_ip(packet.destination)
-        if is_on_internet(self._question.network, goal) and not self._has_route_from_internet(packet):
+            return machine.name == called(goal.port)
+        if is_on_internet(self._network, goal) and not self._has_route_from_internet(packet):
             return False
         is_translated = packet.destination != self._destination
-        return machine.has_ip(packet.destination) and (
-            is_translated or not is_inside_address(self._question.network, goal)
-        )
+        return is_translated or not is_inside_address(self._network, goal)
 
     def _has_route_from_internet(self, packet: Packet) -> bool:
         """Whether a packet's source is public, or on a provider network, whose router may translate it."""
         source = PortAddress(packet.source, packet.is_ipv6, -1)
-        network = self._question.network
+        network = self._network
         if not is_private(str(source)):
             return True
         for switch in physical_ports(network):
@@ -328,17 +361,22 @@ class _Behavior:
         return False
 
     def forwards(self, machine: Identity, packet: Packet) -> Iterator[tuple[Identity, NextHop]]:
-        network = self._question.network
+        """The other segments to which the physical routers on a machine's segment forward a packet."""
+        network = self._network
+        by_segment = {}
+        for each in self._machines:
+            if each.mac == UNKNOWN_MAC:
+                by_segment[each.attachment.network, each.attachment.vlan] = each
+        routers = []
+        for port in chain(*physical_ports(network).values()):
+            if by_segment.get(l2_segment(network, port)) is machine:
+                routers += routers_on(network, port.datapath)
+
         destination = PortAddress(packet.destination, packet.is_ipv6, -1)
-        outside = {
-            (each.attachment.network, each.attachment.vlan): each for each in self._machines if each.mac == UNKNOWN_MAC
-        }
-        ports = (
-            port
-            for port in chain(*physical_ports(network).values())
-            if outside.get(l2_segment(network, port)) is machine
-        )
-        for router in dict.fromkeys(router for port in ports for router in routers_on(network, port.datapath)):
+        for router in dict.fromkeys(routers):
             for _, route in best_routes(network, router, destination):
-                if route and (further := outside.get((joined(network, route.segment[0]), route.segment[1]))):
+                if route is None:
+                    continue
+                name, vlan = route.segment
+                if further := by_segment.get((joined(network, name), vlan)):
                     yield further, NextHop((route.via or destination).ip, route.source.ip)

@@ -1,11 +1,20 @@
-"""Finds the packets whose outcome the databases cannot decide, for example because they leave OVN or use a duplicate
-address.
+"""Finds the packets of a table, or of a line of `pyovn check`, whose outcome the databases cannot decide.
+
+`answer.py` judges one packet. This module applies the same evidence to sets of packets. For example, vm1 sends all
+kinds of traffic to vm2, and the engine lets all of it pass:
+
+    Packets    Evidence                                    Result
+    tcp/22     two ACLs of one priority disagree           unknown
+    tcp/80     they meet a feature that the engine lacks   the twin tries one of them
+    the rest   none                                        they pass
+
+Each unknown set gets the full answer for one of its packets, which the table shows as its example.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import TypeAlias
+from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fate, Fault, doubt
 from pyovn.core.value import replace
@@ -45,69 +54,98 @@ from pyovn.diagnostics.model.network.words import called
 
 MAX_TWINS = 12
 """The number of twins that one table or one line of a check file may run."""
-Undecided: TypeAlias = list[tuple[list[Box], Answer]]
-"""Sets of packets whose outcome is unknown, each with the answer for one of them."""
+_NEEDS_TWIN = Fault("the hosts' pipeline decides it; ask about one pair and one port")
 
 
-def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = True) -> Undecided:
-    """The packets whose answer is *unknown* because they or their replies leave by an unexpected port, or because a
-    host may answer them. Each set has an example answer.
-    """
+class UnknownPackets(NamedTuple):
+    boxes: list[Box]
+    answer: Answer
+    """The answer for one of them."""
+
+
+class _Doubt(NamedTuple):
+    """Evidence about some packets of a passage."""
+
+    passage: Passage
+    fault: Fault
+
+
+def packets_in(unknown: Iterable[UnknownPackets]) -> list[Box]:
+    return [box for each in unknown for box in each.boxes]
+
+
+def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = True) -> list[UnknownPackets]:
+    """The packets that fail in the engine, but that a machine outside OVN may forward or answer."""
     results = []
     for passage in part.passages:
-        returning = (boxes for stray in passage.strayed for boxes in _may_return(stray, needs_reply=needs_reply))
-        shared = (list(each.packets) for journey in passage.journeys for each in for_host(network, journey))
-        beside = (list(each.packets) for journey in passage.journeys for each in bypassing_ovn(network, journey))
-        # A host is not the VM that has the same address as a VIP, so only targets without a port count.
-        for boxes in (
-            *returning,
-            *beside,
-            *(divide(boxes, TARGET, passage.context.receiver.portless)[0] for boxes in shared),
-        ):
-            boxes = to_others(subtract(as_traffic(boxes), part.answered))
-            answer = _explained(network, part, passage, min(boxes), needs_reply=needs_reply) if boxes else None
-            if answer and not answer.certain and not answer.awaits_twin:
-                results.append((boxes, answer))
+        for candidates in _left_to_others(network, passage, needs_reply=needs_reply):
+            boxes = to_others(subtract(as_traffic(candidates), part.answered))
+            if not boxes:
+                continue
+            answer = _explained(network, part, passage, min(boxes), needs_reply=needs_reply)
+            if not answer.certain and not answer.awaits_twin:
+                results.append(UnknownPackets(boxes, answer))
     return results
 
 
-def not_followed(network: ReadNetwork, part: Reachability) -> Undecided:
+def _left_to_others(network: ReadNetwork, passage: Passage, *, needs_reply: bool) -> Iterator[list[Box]]:
+    """The sets of packets that leave by an unexpected port, that need not enter OVN, or that a host may answer."""
+    for stray in passage.strayed:
+        yield from _may_return(stray, needs_reply=needs_reply)
+    for journey in passage.journeys:
+        for fault in bypassing_ovn(network, journey):
+            yield list(fault.packets)
+    for journey in passage.journeys:
+        for fault in for_host(network, journey):
+            # A host is not the VM that has the same address as a VIP, so only targets without a port count.
+            to_addresses, _ = divide(list(fault.packets), TARGET, passage.context.receiver.portless)
+            yield to_addresses
+
+
+def not_followed(network: ReadNetwork, part: Reachability) -> list[UnknownPackets]:
     """The packets that may arrive or be lost because of something that pyovn does not understand."""
-    reasons = [
-        (passage, each)
-        for passage in part.passages
-        for each in _effective(not_understood(passage.context), part.arrives)
-    ]
-    return _unknown(network, part, reasons)
+    doubts = []
+    for passage in part.passages:
+        doubts += [_Doubt(passage, fault) for fault in _effective(not_understood(passage.context), part.arrives)]
+    return _with_examples(network, part, doubts)
 
 
-def reviewed(network: ReadNetwork, parts: Iterable[Reachability]) -> dict[Reachability, Undecided]:
+def reviewed(network: ReadNetwork, parts: Iterable[Reachability]) -> dict[Reachability, list[UnknownPackets]]:
     """The parts with the twin's corrections, each with the packets whose outcome stays unknown."""
     results = {}
-    twins = iter(range(MAX_TWINS))
+    twins_left = MAX_TWINS
     for part in parts:
-        reasons = [(passage, reason) for passage in part.passages for reason in _reasons(network, passage)]
-        unknown = _unknown(
-            network, part, [(passage, reason) for passage, reason in reasons if reason.fate is not Fate.UNMODELLED]
-        )
-        unknown += undecided(network, part)
-        for passage in dict.fromkeys(passage for passage, reason in reasons if reason.fate is Fate.UNMODELLED):
-            boxes = tidy(
-                [
-                    box
-                    for each, reason in reasons
-                    if each is passage and reason.fate is Fate.UNMODELLED
-                    for box in reason.packets
-                ]
-            )
-            for box in _classes(passage, subtract(boxes, (box for some, _ in unknown for box in some))):
-                answer = _explained(network, part, passage, box, may_use_twin=next(twins, None) is not None)
-                part = _settled(part, passage, box, answer, unknown)
+        doubts = []
+        for_twin: dict[Passage, list[Box]] = {}
+        for passage in part.passages:
+            for fault in _reasons(network, passage):
+                if fault.fate is Fate.UNMODELLED:
+                    for_twin.setdefault(passage, []).extend(fault.packets)
+                else:
+                    doubts.append(_Doubt(passage, fault))
+        unknown = _with_examples(network, part, doubts) + undecided(network, part)
+
+        for passage, boxes in for_twin.items():
+            for box in _alike(passage, subtract(tidy(boxes), packets_in(unknown))):
+                answer = _explained(network, part, passage, box, may_use_twin=twins_left > 0)
+                twins_left -= 1
+                if answer.certain and answer.reached == bool(intersect([box], passage.answered)):
+                    continue
+                # An answer that contradicts the engine stands only for one pair and one kind of traffic.
+                if answer.certain and _is_one_packet(box):
+                    part = part.corrected([box], []) if answer.reached else part.corrected([], [box])
+                else:
+                    example = undecided_by(answer, _NEEDS_TWIN) if answer.reached else answer
+                    unknown.append(UnknownPackets([box], example))
         results[part] = unknown
     return results
 
 
-def _classes(passage: Passage, boxes: list[Box]) -> Iterator[Box]:
+def _is_one_packet(box: Box) -> bool:
+    return is_one_kind((box,)) and box[SENDER].bit_count() == box[TARGET].bit_count() == 1
+
+
+def _alike(passage: Passage, boxes: list[Box]) -> Iterator[Box]:
     """Split packets into sets that one packet can stand for: they have the same outcome in the engine, and the same
     hosts.
     """
@@ -120,40 +158,22 @@ def _classes(passage: Passage, boxes: list[Box]) -> Iterator[Box]:
                 yield from to_others(alike)
 
 
-def _settled(part: Reachability, passage: Passage, box: Box, answer: Answer, unknown: Undecided) -> Reachability:
-    """Apply the answer for one packet to its set.
-
-    If it contradicts the engine, it stands only for one pair and one kind of traffic.
-    """
-    if answer.certain and answer.reached == bool(intersect([box], passage.answered)):
-        return part
-    if answer.certain and is_one_kind((box,)) and box[SENDER].bit_count() == box[TARGET].bit_count() == 1:
-        return part.corrected([box], []) if answer.reached else part.corrected([], [box])
-    if answer.reached:
-        answer = undecided_by(answer, Fault("the hosts' pipeline decides it; ask about one pair and one port"))
-    unknown.append(([box], answer))
-    return part
-
-
-def _unknown(network: ReadNetwork, part: Reachability, reasons: list[tuple[Passage, Fault]]) -> Undecided:
-    by_sentence: dict[str, tuple[list[Box], Answer]] = {}
-    for passage, reason in reasons:
-        if reason.sentence not in by_sentence:
-            by_sentence[reason.sentence] = (
-                [],
-                undecided_by(_explained(network, part, passage, min(reason.packets)), reason),
-            )
-        by_sentence[reason.sentence][0].extend(reason.packets)
-    return [(tidy(boxes), answer) for boxes, answer in by_sentence.values()]
+def _with_examples(network: ReadNetwork, part: Reachability, doubts: list[_Doubt]) -> list[UnknownPackets]:
+    """One set for each statement of the doubts, because many passages can repeat it."""
+    by_statement: dict[str, UnknownPackets] = {}
+    for passage, fault in doubts:
+        if fault.sentence not in by_statement:
+            example = _explained(network, part, passage, min(fault.packets))
+            by_statement[fault.sentence] = UnknownPackets([], undecided_by(example, fault))
+        by_statement[fault.sentence].boxes.extend(fault.packets)
+    return [UnknownPackets(tidy(boxes), answer) for boxes, answer in by_statement.values()]
 
 
 def _reasons(network: ReadNetwork, passage: Passage) -> Iterator[Fault]:
     reasons = list(not_understood(passage.context))
     for journey in passage.journeys:
-        reasons += (
-            replace(each.faults[0], fate=Fate.UNKNOWN, packets=tuple(boxes))
-            for each, boxes in duplicates_on(network, journey)
-        )
+        for duplicate, boxes in duplicates_on(network, journey):
+            reasons.append(replace(duplicate.faults[0], fate=Fate.UNKNOWN, packets=tuple(boxes)))
         reasons += reasons_to_doubt(network, journey)
         reasons += (doubt("", boxes, fate=Fate.UNMODELLED) for boxes in for_local_services(network, journey))
     for arrival in passage.arrivals:
@@ -173,7 +193,10 @@ def _effective(reasons: Iterable[Fault], passing: list[Box]) -> Iterator[Fault]:
     """
     for reason in reasons:
         boxes = as_traffic(reason.packets)
-        if boxes := to_others(intersect(boxes, passing) if verdict_after([reason], NO).certain else boxes):
+        leaves_a_no = verdict_after([reason], NO).certain
+        if leaves_a_no:
+            boxes = intersect(boxes, passing)
+        if boxes := to_others(boxes):
             yield replace(reason, packets=tuple(boxes))
 
 
@@ -188,7 +211,8 @@ def _may_return(stray: Stray, *, needs_reply: bool) -> Iterator[list[Box]]:
         if port is not None and port.kind in PHYSICAL:
             yield routed_back(stray._replace(left=packets.copy(boxes)), needs_reply=needs_reply).possible
         elif port is not None:
-            yield subtract(owned(context, port, packets.copy(boxes))[1], _for_other_backends(stray))
+            _, to_forward = owned(context, port, packets.copy(boxes))
+            yield subtract(to_forward, _for_other_backends(stray))
 
 
 def _for_other_backends(stray: Stray) -> list[Box]:
@@ -197,11 +221,13 @@ def _for_other_backends(stray: Stray) -> list[Box]:
     if context.answering or not isinstance(left.destination, int):
         return []
     backend = text_of(left.destination, ipv6=left.ipv6)
-    receiver = context.receiver
-    others = sum(
-        1 << at for at, member in receiver.members.items() if member.port and backend not in ips_of(member.port)
-    )
-    return divide(equal(left.destination, sent.destination, left.boxes)[1], receiver.dimension, others)[0]
+    other_vms = 0
+    for number, member in context.receiver.members.items():
+        if member.port and backend not in ips_of(member.port):
+            other_vms |= 1 << number
+    _, translated = equal(left.destination, sent.destination, left.boxes)
+    for_other_vms, _ = divide(translated, context.receiver.dimension, other_vms)
+    return for_other_vms
 
 
 def _explained(
@@ -213,6 +239,7 @@ def _explained(
     needs_reply: bool = True,
     may_use_twin: bool = False,
 ) -> Answer:
+    """The full answer for one packet of a set, with the addresses that it has in a passage."""
     sender = next(each for each in members(box[SENDER]) if 1 << each != box[TARGET])
     target = next(iter(members(box[TARGET] & ~(1 << sender))))
     question = Question(
@@ -223,12 +250,9 @@ def _explained(
 
 def is_stranger(network: ReadNetwork, end: End) -> bool:
     """Whether an endpoint is an address that no port, router, NAT rule or load balancer has."""
-    if (
-        end.port
-        or end.key == INTERNET.key
-        or network.port(end.key)
-        or end.key in (*balanced(network), *external_addresses(network))
-    ):
+    if end.port or end.key == INTERNET.key or network.port(end.key):
+        return False
+    if end.key in (*balanced(network), *external_addresses(network)):
         return False
     return not any(str(own) == end.key for switch in network.switches() for _, own in network.routers(switch.uuid))
 

@@ -15,8 +15,8 @@ from enum import StrEnum
 from typing import Generic, NamedTuple, TypeAlias, TypeVar
 
 from pyovn.core.value import Value
-from pyovn.diagnostics.engine.explain.listing import TrafficLine, lines
 from pyovn.diagnostics.engine.explain.survey import Landing, Reachability, SurveyTerms
+from pyovn.diagnostics.engine.explain.traffic_lines import TrafficLine, lines
 from pyovn.diagnostics.engine.reach import forging
 from pyovn.diagnostics.engine.reach.flows import LogicalTable, tables_in
 from pyovn.diagnostics.engine.reach.space import (

@@ -10,10 +10,11 @@ from typing import NamedTuple
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.engine.explain.absent_hosts import old_flows
 from pyovn.diagnostics.engine.explain.answer import traffic_of
-from pyovn.diagnostics.engine.explain.listing import TrafficLine, explained, hosts_of_parts, lines, single_families
+from pyovn.diagnostics.engine.explain.listing import explained, hosts_of_parts, single_families
 from pyovn.diagnostics.engine.explain.outdated import outdated, unchecked_hosts, used_by
 from pyovn.diagnostics.engine.explain.result import Answer, Verdict
 from pyovn.diagnostics.engine.explain.survey import Reachability, SurveyTerms, survey
+from pyovn.diagnostics.engine.explain.traffic_lines import TrafficLine, lines
 from pyovn.diagnostics.engine.explain.unknown import is_stranger, may_be_outside, not_followed, reviewed, undecided
 from pyovn.diagnostics.engine.explain.verdict import NO, UNKNOWN, YES
 from pyovn.diagnostics.engine.reach.forging import OUTSIDE_ROUTER

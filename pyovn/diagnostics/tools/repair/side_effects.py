@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from pyovn.core.listing import some_of
-from pyovn.diagnostics.engine.explain.listing import TrafficLine
+from pyovn.diagnostics.engine.explain.traffic_lines import TrafficLine
 from pyovn.diagnostics.model.endpoints.lookup import INTERNET, NEIGHBOR, owners
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.tools.policy.difference import ChangeKind, TrafficChange
