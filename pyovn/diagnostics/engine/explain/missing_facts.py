@@ -6,7 +6,7 @@ network, and report the packets for which the databases suggest a second possibi
     vm1 ─ r1 ─ provider network ─ vpn, whose port security allows 10.8.0.0/24
 
 The engine sends vm1's packets for 10.8.0.5 to the physical network, where it assumes a machine. But that address may be
-behind the VM vpn. So these packets get a doubt, whose `missing` says which entry of an `--outside` file would decide it.
+behind the VM vpn. So these packets get a doubt, whose `missing` names the fact for the `--outside` file.
 
 Each function yields such doubts. Its conditions split sets of packets: `within`, `in_networks` and `equal` return those
 that meet the condition, and then the others. `external_router.py` does the same job for the routes of physical routers.

@@ -1,5 +1,10 @@
 """Explains packet loss due to missing or broken links: from a logical switch to its router or physical network, and
 between routers.
+
+A link consists of several rows, and the cause is the first that is wrong:
+
+    switch ─ port of type router ─ router port ─ its subnet ─ router                `without_router`
+    switch ─ port of type localnet ─ its network_name ─ the address `unknown`       `without_localnet`
 """
 
 from __future__ import annotations
@@ -47,17 +52,12 @@ from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 
 
-def _faulty(question: Question, switch: Datapath, option: str) -> Fault | None:
-    """The first fault of a switch's ports that have this option."""
-    return next(
-        (
-            cause
-            for port in question.network.ports(switch.uuid)
-            if option in port.options
-            for cause in port_faults(question, port)
-        ),
-        None,
-    )
+def _fault_of_ports(question: Question, switch: Datapath, option: str) -> Fault | None:
+    """The first fault of a switch's ports that have this option, such as a missing type."""
+    for port in question.network.ports(switch.uuid):
+        if option in port.options and (fault := next(port_faults(question, port), None)):
+            return fault
+    return None
 
 
 def cut_off(question: Question, leg: Leg) -> Fault | None:
@@ -100,7 +100,7 @@ def without_router(question: Question, port: LogicalPort, address: str) -> Fault
     switch = question.network.datapath(port.datapath)
     name = called(switch)
     subnet = subnet_of(address)
-    if cause := _faulty(question, switch, SwitchPortOptions.router_port):
+    if cause := _fault_of_ports(question, switch, SwitchPortOptions.router_port):
         return cause
     for side in sides_of(question, port.datapath):
         row = peer_of(question, side)
@@ -133,16 +133,8 @@ def _new_link(question: Question, switch: Datapath, subnet: Subnet) -> Fix:
     mac = Blank("MAC") if isinstance(own, Blank) else mac_for(own)
     router_port = unused_name(question, nb.LogicalRouterPort, f"router-{name}")
     side = unused_name(question, nb.LogicalSwitchPort, f"{name}-router")
-    link = (
-        router_port,
-        mac,
-        own + f"/{subnet.prefixlen}",
-        "--",
-        "lsp-add-router-port",
-        question.record(switch),
-        side,
-        router_port,
-    )
+    add_side = "lsp-add-router-port", question.record(switch), side, router_port
+    link = router_port, mac, own + f"/{subnet.prefixlen}", "--", *add_side
     if not routers:
         # A new router with one port joins nothing.
         return nbctl("lr-add", "r1", "--", "lrp-add", "r1", *link)
@@ -202,7 +194,7 @@ def lacks_localnet(question: Question, switch: Datapath) -> bool:
     ports = question.network.localnets(switch.uuid)
     if ports:
         return not any("unknown" in port.addresses and not any(port_faults(question, port)) for port in ports)
-    if _faulty(question, switch, SwitchPortOptions.network_name):
+    if _fault_of_ports(question, switch, SwitchPortOptions.network_name):
         return True
     others = [port for port in question.network.ports(switch.uuid) if port.kind not in ("localport", "chassisredirect")]
     rows = _router_ports(question, others)
@@ -237,11 +229,12 @@ def _router_ports(question: Question, sides: list[LogicalPort]) -> list[nb.Logic
 
 def without_localnet(question: Question, switch: Datapath) -> Fault:
     """Explain why a switch does not reach a physical network."""
-    mistyped = (
-        _faulty(question, switch, SwitchPortOptions.router_port) if question.network.localnets(switch.uuid) else None
-    )
-    if found := _faulty(question, switch, SwitchPortOptions.network_name) or mistyped:
-        return found
+    if cause := _fault_of_ports(question, switch, SwitchPortOptions.network_name):
+        return cause
+    if question.network.localnets(switch.uuid):
+        # A port to a router may have got the type localnet by mistake.
+        if cause := _fault_of_ports(question, switch, SwitchPortOptions.router_port):
+            return cause
     for port in question.network.localnets(switch.uuid):
         fact = f"{port.name} does not have the address unknown, so its switch sends no unicast to the physical network"
         return Fault(

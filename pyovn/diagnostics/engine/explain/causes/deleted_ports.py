@@ -47,24 +47,30 @@ def deleted_receiver(question: Question) -> Iterator[Fault]:
         if rule.logical_port and _is_gone(question, rule.logical_port) and not owners(network, rule.logical_ip):
             yield deleted_port(question, rule.logical_port, rule.logical_ip)
             return
+
     address = there.seen_destination if there else ""
-    if (
-        not network.guests
-        or not address
-        or owners(network, address)
-        or is_inside_address(network, goal.at(address)._replace(port=None))
-    ):
+    if not network.guests or not address or owners(network, address):
         return
-    subnet = str(subnet_of(address))
-    beside = [guest for guest in network.guests.values() if any(is_within(route.via, subnet) for route in guest.routes)]
-    if any(address == route.via for guest in beside for route in guest.routes):
+    if is_inside_address(network, goal.at(address)._replace(port=None)):
         return
-    names = [guest.port for guest in beside if not guest.addresses and _is_gone(question, guest.port)]
-    names = [
-        guest.port for guest in network.guests.values() if address in guest.addresses and _is_gone(question, guest.port)
-    ] or names
+    names = _stated_ports_for(question, address)
     if len(names) == 1:
         yield deleted_port(question, names[0], address)
+
+
+def _stated_ports_for(question: Question, address: str) -> list[str]:
+    """The ports that the user's file names, that no longer exist, and that may have had an address.
+
+    If no such guest states the address, those count that state none, and have their router in its subnet.
+    """
+    guests = list(question.network.guests.values())
+    subnet = str(subnet_of(address))
+    in_subnet = [guest for guest in guests if any(is_within(route.via, subnet) for route in guest.routes)]
+    is_router = any(address == route.via for guest in in_subnet for route in guest.routes)
+    if is_router:
+        return []
+    with_address = [guest.port for guest in guests if address in guest.addresses and _is_gone(question, guest.port)]
+    return with_address or [guest.port for guest in in_subnet if not guest.addresses and _is_gone(question, guest.port)]
 
 
 def deleted_port(question: Question, name: str, address: str) -> Fault:
@@ -72,11 +78,10 @@ def deleted_port(question: Question, name: str, address: str) -> Fault:
     interface = orphaned_interface(question, name)
     mac = parse_mac(InterfaceIds.attached_mac(interface.external_ids)) if interface else None
     fact = f"there is no port {name}"
-    fact += (
-        f", although interface {interface.name} on this host has that iface-id"
-        if interface
-        else f", which seems to have had {address}"
-    )
+    if interface:
+        fact += f", although interface {interface.name} on this host has that iface-id"
+    else:
+        fact += f", which seems to have had {address}"
     if mac and (renamed := _unbound_with(question, mac)):
         remedy = nbctl("set", TABLE, renamed.name, "name=" + atom(name))
         return Fault(

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from pyovn.catalogue.fault import Fault, Row
-from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.balancing import empty_template, undefined_template, without_backend
 from pyovn.diagnostics.engine.explain.causes.health_checks import taken_by_probes
 from pyovn.diagnostics.engine.explain.causes.inner_vips import blaming_inner_vip
@@ -122,7 +121,7 @@ def _misrouted(question: Question, leg: Leg, last: TraceStep) -> Fault | None:
     hop = chosen_hop(question, leg, steps)
     if hop is None:
         return None
-    return replace(hop, sentence=f"{place(last.datapath)} cannot deliver it to {hop.sentence}")
+    return hop.blamed(f"{place(last.datapath)} cannot deliver it to {hop.title}")
 
 
 def _blaming_translation(question: Question, leg: Leg, cause: Fault) -> Fault:

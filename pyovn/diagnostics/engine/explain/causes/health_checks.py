@@ -5,8 +5,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
 from pyovn.catalogue.fault import Fault, Row
 from pyovn.catalogue.fix import address_atom, nbctl
 from pyovn.core.value import replace
@@ -39,12 +37,8 @@ def taken_by_probes(question: Question, leg: Leg, last: TraceStep) -> Fault | No
     """
     if "svc_monitor_mac" not in match_uses(last.match).address_sets:
         return None
-    mappings = _mappings(question, [])
-    for row in question.northbound.where(nb.LoadBalancer):
-        for key, mapping in mappings.get(row.uuid, {}).items():
-            probed = probed_from(question.network, mapping) if leg.next_hop in mapping and without_port(key) else None
-            if probed and probed[0].datapath == last.datapath.uuid and str(probed[1]) == leg.next_hop:
-                return known_fault(question, row, "ip_port_mappings")
+    if balancer := _balancer_probing_from(question, last.datapath.uuid, leg.next_hop):
+        return known_fault(question, balancer, "ip_port_mappings")
     for port, own in question.network.routers(last.datapath.uuid):
         if own.mac == last.packet[slot.ETH_DST]:
             fact = f"{port.name} has the MAC address {format_mac(own.mac)}, which NB_Global reserves for health checks"
@@ -63,9 +57,14 @@ def taken_by_probes(question: Question, leg: Leg, last: TraceStep) -> Fault | No
     return Fault(fact, Row("NB_Global", ".", "options"), (remedy,))
 
 
-def _mappings(question: Question, condition: list[object]) -> dict[str, Mapping[str, str]]:
-    """The `ip_port_mappings` of the load balancers that meet a condition, which may be empty, and have a health check,
-    by UUID.
-    """
-    (rows,) = question.northbound.fetch(nb.LoadBalancer, [condition], ("_uuid", "ip_port_mappings", "health_check"))
-    return {row.uuid: row.ip_port_mappings for row in rows if row.health_check}
+def _balancer_probing_from(question: Question, switch: str, address: str) -> nb.LoadBalancer | None:
+    """The load balancer whose health checks have an address of a switch as their source."""
+    (rows,) = question.northbound.fetch(nb.LoadBalancer, [[]], ("_uuid", "ip_port_mappings", "health_check"))
+    mappings = {row.uuid: row.ip_port_mappings for row in rows if row.health_check}
+    for row in question.northbound.where(nb.LoadBalancer):
+        for backend, mapping in mappings.get(row.uuid, {}).items():
+            if address in mapping and without_port(backend) and (probed := probed_from(question.network, mapping)):
+                port, source = probed
+                if port.datapath == switch and str(source) == address:
+                    return row
+    return None

@@ -1,9 +1,17 @@
-"""Explains packet loss due to the hosts: a missing gateway chassis, bridge mapping or tunnel."""
+"""Explains packet loss due to the hosts: a missing gateway chassis, bridge mapping or tunnel.
+
+The logical flows know no hosts, but each step of a trace has the host on which it runs. For example:
+
+    vm1 on n1 → web → r1 ⇒ r1's gateway on n2 → provider network
+
+This path needs a host for the gateway port, a tunnel from n1 to n2, and a bridge mapping on n2. `host_faults` checks
+each of these.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from itertools import pairwise
+from collections.abc import Iterator, Sequence
+from itertools import chain, pairwise
 
 from pyovn.catalogue.fault import Fate, Fault, Row, Strength, lost_if
 from pyovn.catalogue.fix import Blank, Fix, Guess, atom, command, nbctl
@@ -62,41 +70,44 @@ def host_faults(question: Question, leg: Leg) -> Iterator[Fault]:
 def _gateways(question: Question, leg: Leg) -> Iterator[Fault]:
     """Causes for gateway ports and distributed floating IPs that are not bound to a host."""
     network = question.network
-    takers = [
-        network.port(unquote(literal))
-        for table in leg.tables
-        if table.packet[HOST] == ANY_HOST
-        for literal in RESIDENT.findall(table.match)
-    ]
+    # The ports whose hosts should take a packet from a physical network, by `is_chassis_resident()`.
+    resident = []
     # A switch outputs in the table that chooses the port, and the egress pipeline sees only the distributed port.
-    chosen = [
-        network.port(name)
-        for table in leg.tables
-        if table.stage == Stage.LS_IN_L2_LKUP
-        for name in _chosen_ports(table)
-    ]
-    for port in dict.fromkeys((*takers, *chosen, *(network.port_at(table.packet[OUTPORT]) for table in leg.tables))):
+    chosen = []
+    for step in leg.tables:
+        if step.packet[HOST] == ANY_HOST:
+            resident += [network.port(unquote(literal)) for literal in RESIDENT.findall(step.match)]
+        if step.stage == Stage.LS_IN_L2_LKUP:
+            chosen += [network.port(name) for name in _chosen_ports(step)]
+    outports = [network.port_at(step.packet[OUTPORT]) for step in leg.tables]
+
+    for port in dict.fromkeys((*resident, *chosen, *outports)):
         if port is None or port.chassis:
             continue
         if port.kind in GATEWAYS:
             yield _no_gateway(question, port)
-        elif (
-            port in takers
-            and port is not question.goal.port
-            and (rule := question.northbound.one(nb.NAT, "logical_port", port.name))
-        ):
-            # The port's host may have kept its flows.
-            yield from (cause for cause in port_faults(question, port) if not cause.is_lost and not port.kind)
-            decided = Row("NAT", f"{rule.type} {rule.external_ip}", "logical_port", rule.uuid)
-            fact = f"{rule.external_ip} is served by the host of {port.name}, but that port is not bound to a host"
-            home = next(
-                (Guess(each.name, "PORT", "it has the logical_ip") for each in owners(network, rule.logical_ip)),
-                Blank("PORT"),
-            )
-            if home != port.name:
-                yield Fault(fact, decided, (nbctl("set", "NAT", rule.uuid, "logical_port=" + atom(home)),))
-            else:
-                yield Fault(fact, decided, next((cause.remedy for cause in port_faults(question, port)), ()))
+        elif port in resident and port is not question.goal.port:
+            yield from _unbound_floating_ip(question, port)
+
+
+def _unbound_floating_ip(question: Question, port: LogicalPort) -> Iterator[Fault]:
+    """The causes if a distributed floating IP should be served by the host of a port that has none."""
+    rule = question.northbound.one(nb.NAT, "logical_port", port.name)
+    if rule is None:
+        return
+    faults = list(port_faults(question, port))
+    if not port.kind:
+        # The port's host may have kept its flows.
+        yield from (fault for fault in faults if not fault.is_lost)
+
+    row = Row("NAT", f"{rule.type} {rule.external_ip}", "logical_port", rule.uuid)
+    fact = f"{rule.external_ip} is served by the host of {port.name}, but that port is not bound to a host"
+    vms = owners(question.network, rule.logical_ip)
+    meant = Guess(vms[0].name, "PORT", "it has the logical_ip") if vms else Blank("PORT")
+    if meant != port.name:
+        yield Fault(fact, row, (nbctl("set", "NAT", rule.uuid, "logical_port=" + atom(meant)),))
+    else:
+        yield Fault(fact, row, faults[0].remedy if faults else ())
 
 
 def _chosen_ports(table: TraceStep) -> Iterator[str]:
@@ -150,24 +161,22 @@ def distant_gateway(question: Question, port: LogicalPort) -> Fault:
 
 
 def _no_gateway(question: Question, port: LogicalPort) -> Fault:
+    """The cause for a gateway port without a host."""
     network = question.network
-    side = (
-        None if network.datapath(port.datapath).is_router else network.port(PortOptions.distributed_port(port.options))
-    )
-    if (peer := side and network.peer(side)) and (
-        gateway := network.port(PortOptions.chassis_redirect_port(peer.options))
-    ):
-        # The chassisredirect port of a switch follows that of its router.
+    # The chassisredirect port of a switch follows that of its router.
+    is_of_switch = not network.datapath(port.datapath).is_router
+    side = network.port(PortOptions.distributed_port(port.options)) if is_of_switch else None
+    router_port = network.peer(side) if side else None
+    if router_port and (gateway := network.port(PortOptions.chassis_redirect_port(router_port.options))):
         host = host_at(network, network.host_of(gateway))
-        return half_claimed(peer.name, port.name, host) if host else _no_gateway(question, gateway)
+        return half_claimed(router_port.name, port.name, host) if host else _no_gateway(question, gateway)
+
     column, record, wanted = _assignment(question, port)
-    hosts = all_hosts(question.network)
-    fault = without_host([Gateway(column, record, is_stranded(question.network, port))], wanted, hosts)
+    hosts = all_hosts(network)
+    fault = without_host([Gateway(column, record, is_stranded(network, port))], wanted, hosts)
     fault = replace(fault, remedy=_renamed_member(question, column, hosts) or fault.remedy)
-    reasons = doubtful_hosts(question.network)
-    if any(
-        host.name in wanted and reasons.get(question.network.host_number(host.uuid)) == WITHOUT_SWITCH for host in hosts
-    ):
+    states = doubtful_hosts(network)
+    if any(states.get(network.host_number(host.uuid)) == WITHOUT_SWITCH for host in hosts if host.name in wanted):
         # A switch that has lost its ovn-controller still forwards with its old flows.
         return replace(fault, fate=Fate.PERHAPS_LOST)
     return replace(fault, fate=lost_if(not wanted or is_registered(wanted, hosts) or needs_tunnel(question)))
@@ -228,14 +237,12 @@ def uplink_hosts(question: Question, leg: Leg) -> Iterator[int]:
         yield leg.tables[-1].host
 
 
-def _around_tunnels(question: Question, leg: Leg) -> list[tuple[TraceStep, TraceStep]]:
+def _around_tunnels(question: Question, leg: Leg) -> Iterator[tuple[TraceStep, TraceStep]]:
     """The tables before and after each tunnel that a packet crosses."""
-    moves = (
-        (one, other)
-        for one, other in pairwise(leg.tables)
-        if one.packet[HOST] != other.packet[HOST] and one.host and other.host
-    )
-    return [(one, other) for one, other in moves if not _enters_from_localnet(question, one, other)]
+    for before, after in pairwise(leg.tables):
+        changes_host = before.host and after.host and before.host != after.host
+        if changes_host and not _enters_from_localnet(question, before, after):
+            yield before, after
 
 
 def _large_keys(question: Question, leg: Leg) -> Iterator[Fault]:
@@ -253,40 +260,37 @@ def _large_keys(question: Question, leg: Leg) -> Iterator[Fault]:
             yield fault
 
 
-def _crossings(question: Question, leg: Leg) -> Iterator[tuple[int, list[LogicalPort]]]:
-    """The hosts on which a packet leaves for a physical network or enters from it again, each with the switch's
-    localnet ports.
-    """
-    localnets = question.network.localnets
-    for at, (before, after) in enumerate(pairwise(leg.tables)):
-        if _enters_from_localnet(question, before, after):
-            yield before.host, localnets(before.datapath.uuid) or localnets(after.datapath.uuid)
-            yield (
-                next((table.host for table in leg.tables[at + 1 :] if table.host), ANY_HOST),
-                localnets(after.datapath.uuid),
-            )
-
-
 def _physical(question: Question, leg: Leg) -> Iterator[Fault]:
-    """Causes for hosts on the path that lack a bridge mapping."""
-    first = next((table.host for table in leg.tables if table.host), ANY_HOST)
-    needed = [(first, [leg.port])] if leg.port.kind == "localnet" else []
-    needed += _crossings(question, leg)
+    """Causes for hosts that lack a bridge mapping where the packet enters from a physical network, or leaves for one."""
+    network = question.network
+    if leg.port.kind == "localnet":
+        yield from _without_bridge(question, _first_host(leg.tables), leg.port.datapath)
+    for position, (before, after) in enumerate(pairwise(leg.tables), 1):
+        if _enters_from_localnet(question, before, after):
+            left_switch = before.datapath if network.localnets(before.datapath.uuid) else after.datapath
+            yield from _without_bridge(question, before.host, left_switch.uuid)
+            yield from _without_bridge(question, _first_host(leg.tables[position:]), after.datapath.uuid)
     if leg.arrived and leg.departed and leg.departed.kind == "localnet":
-        needed.append((leg.tables[-1].host, [leg.departed]))
-    for number, ports in needed:
-        yield from _without_bridge(question, number, ports[0].datapath)
+        yield from _without_bridge(question, leg.tables[-1].host, leg.departed.datapath)
 
 
-def _without_bridge(question: Question, number: int, switch: str) -> Iterator[Fault]:
-    localnets = question.network.localnets(switch)
-    host = host_at(question.network, number)
-    if host is not None and not any(_has_bridge(question, number, port) for port in localnets):
-        networks = {PortOptions.network_name(port.options): port.name for port in localnets}
-        ports = (port for ports in physical_ports(question.network).values() for port in ports)
-        unused = sorted(host.mappings.keys() - {PortOptions.network_name(port.options) for port in ports})
-        fault = unmapped(host, networks, all_hosts(question.network), unused, _stated_network(question, switch, host))
-        yield fault or _missing_bridge(question, host, min(networks.keys() & host.mappings.keys()))
+def _first_host(steps: Sequence[TraceStep]) -> int:
+    """A packet from a physical network is on no particular host until it gets to a port."""
+    return next((step.host for step in steps if step.host), ANY_HOST)
+
+
+def _without_bridge(question: Question, host_number: int, switch: str) -> Iterator[Fault]:
+    """The cause if a host has a bridge for none of the localnet ports of a switch."""
+    network = question.network
+    localnets = network.localnets(switch)
+    host = host_at(network, host_number)
+    if host is None or any(_has_bridge(question, host_number, port) for port in localnets):
+        return
+    needed = {PortOptions.network_name(port.options): port.name for port in localnets}
+    named = {PortOptions.network_name(port.options) for port in chain(*physical_ports(network).values())}
+    unused = sorted(host.mappings.keys() - named)
+    fault = unmapped(host, needed, all_hosts(network), unused, _stated_network(question, switch, host))
+    yield fault or _missing_bridge(question, host, min(needed.keys() & host.mappings.keys()))
 
 
 def _stated_network(question: Question, switch: str, host: Host) -> str:
@@ -294,13 +298,14 @@ def _stated_network(question: Question, switch: str, host: Host) -> str:
     there is one.
     """
     network = question.network
-    used = [str(own) for _, own in network.routers(switch)] + [
-        own for port in network.ports(switch, "") for own in ips_of(port)
-    ]
-    interfaces = [own for router in network.outside.router for own in router.interfaces]
-    stated = {
-        joined(network, own.network) for own in interfaces if any(is_within(address, own.address) for address in used)
-    }
+    addresses = [str(own) for _, own in network.routers(switch)]
+    for port in network.ports(switch, ""):
+        addresses += ips_of(port)
+    stated = set()
+    for router in network.outside.router:
+        for interface in router.interfaces:
+            if any(is_within(address, interface.address) for address in addresses):
+                stated.add(joined(network, interface.network))
     return min((name for name in host.mappings if {joined(network, name)} == stated), default="")
 
 

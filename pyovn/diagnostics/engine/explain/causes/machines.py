@@ -1,5 +1,7 @@
 """Explains faults of a VM's port that disconnect it for all traffic and that the logical flows do not show, such as a
 missing port binding.
+
+`port_faults` runs the `CHECKS` at the end of this file. `catalogue/binding.py` says why a port has no host.
 """
 
 from __future__ import annotations

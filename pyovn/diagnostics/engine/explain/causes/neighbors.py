@@ -1,4 +1,11 @@
-"""Causes for packets that cannot leave their first subnet, because it has no router or the next hop does not answer."""
+"""Causes for packets that cannot leave their first subnet, or that a switch cannot deliver.
+
+The trace ends                              Function       A typical cause
+before it begins: the VM has no route       no_router      switch web has no router
+with an ARP request that nobody answers     unanswered     no port on switch web has the address 10.0.1.9
+at a router port that passes nothing        closed_port    the router port r1-web is disabled
+in a switch that lacks the MAC address      unknown        web-r1 has another MAC address than its router port
+"""
 
 from __future__ import annotations
 
@@ -67,22 +74,22 @@ def _without_route(question: Question, leg: Leg, row: nb.DHCPOptions) -> Fault:
 
 def unanswered(question: Question, leg: Leg) -> Fault:
     """The cause for a next hop that does not answer ARP."""
-    switch = question.network.datapath(leg.port.datapath)
-    for side, address in question.routers(switch):
-        row = question.northbound.named(nb.LogicalRouterPort, side.name) if str(address.ip) == leg.next_hop else None
-        found = disabled_router(question, row) if row else None
-        if found is not None:
-            return found
-        gateway = question.network.port(PortOptions.chassis_redirect_port(side.options)) if row else None
-        if gateway and gateway.chassis not in ("", leg.port.chassis) and not question.network.localnets(switch.uuid):
-            return distant_gateway(question, side)
-    is_gateway = leg.next_hop != leg.destination
-    cause = (
-        missing_router(question, switch, leg.next_hop, is_next_hop=True) or _moved_gateway(question, leg)
-        if is_gateway
-        else None
-    )
-    return cause or _not_beside(question, leg, leg.next_hop)
+    network = question.network
+    switch = network.datapath(leg.port.datapath)
+    for port, address in question.routers(switch):
+        row = question.northbound.named(nb.LogicalRouterPort, port.name) if str(address.ip) == leg.next_hop else None
+        if row is None:
+            continue
+        if cause := disabled_router(question, row):
+            return cause
+        gateway = network.port(PortOptions.chassis_redirect_port(port.options))
+        if gateway and gateway.chassis not in ("", leg.port.chassis) and not network.localnets(switch.uuid):
+            return distant_gateway(question, port)
+
+    if leg.next_hop != leg.destination:
+        if cause := missing_router(question, switch, leg.next_hop, is_next_hop=True) or _moved_gateway(question, leg):
+            return cause
+    return _not_beside(question, leg, leg.next_hop)
 
 
 def _moved_gateway(question: Question, leg: Leg) -> Fault | None:
@@ -121,20 +128,9 @@ def _not_beside(question: Question, leg: Leg, address: str) -> Fault:
     row = question.northbound.named(nb.LogicalSwitchPort, port.name)
     member = row.uuid if row else Blank("PORT")
     target = Guess(question.record(switch), "SWITCH", "it is the sender's switch")
-    words = (
-        "remove",
-        "Logical_Switch",
-        question.record(other),
-        "ports",
-        member,
-        "--",
-        "add",
-        "Logical_Switch",
-        target,
-        "ports",
-        member,
-    )
-    return Fault(fact, decided, (nbctl(*words, joins=True),))
+    take_out = "remove", "Logical_Switch", question.record(other), "ports", member
+    put_in = "add", "Logical_Switch", target, "ports", member
+    return Fault(fact, decided, (nbctl(*take_out, "--", *put_in, joins=True),))
 
 
 def no_such_address(question: Question, switch: Datapath, address: str) -> Fault:
@@ -149,10 +145,10 @@ def no_such_address(question: Question, switch: Datapath, address: str) -> Fault
     )
     if question.network.localnets(switch.uuid) and lacks_localnet(question, switch):
         return without_localnet(question, switch)
-    if found := in_port_security(question, switch, address) or missing_router(
-        question, switch, address, is_next_hop=False
-    ):
-        return found
+    if cause := in_port_security(question, switch, address):
+        return cause
+    if cause := missing_router(question, switch, address, is_next_hop=False):
+        return cause
     undescribed = [port for port in ports if not port.kind and missing_guest(question.network, port)]
     if names := [port.name for port in undescribed if port.addresses and not ips_of(port) and port not in ends]:
         fact = f"the databases have no IP address for {some_of(names)}; use {names[0]}@{address} if you mean that port"
@@ -203,20 +199,15 @@ def in_port_security(question: Question, switch: Datapath, address: str) -> Faul
 
 def closed_port(question: Question, leg: Leg, last: TraceStep) -> Fault:
     """The cause for a router port that accepts or sends nothing."""
-    port = question.network.port_at(last.packet[INPORT if last.stage == Stage.LR_IN_ADMISSION else OUTPORT])
+    is_entering = last.stage == Stage.LR_IN_ADMISSION
+    port = question.network.port_at(last.packet[INPORT if is_entering else OUTPORT])
     row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
-    found = disabled_router(question, row) or unattached(question, leg, port) if port and row else None
-    if (
-        found is None
-        and port is not None
-        and PortOptions.chassis_redirect_port in port.options
-        and last.stage == Stage.LR_IN_ADMISSION
-    ):
-        if cause := next(gateway_faults(question, port), None):
-            return cause
-        return distant_gateway(question, port)
-    direction = "in" if last.stage == Stage.LR_IN_ADMISSION else "out"
-    return found or Fault(f"{place(last.datapath)} lets no packets {direction} through the port {port and port.name}")
+    if port and row and (cause := disabled_router(question, row) or unattached(question, leg, port)):
+        return cause
+    if port and is_entering and PortOptions.chassis_redirect_port in port.options:
+        return next(gateway_faults(question, port), None) or distant_gateway(question, port)
+    direction = "in" if is_entering else "out"
+    return Fault(f"{place(last.datapath)} lets no packets {direction} through the port {port and port.name}")
 
 
 def unknown(question: Question, leg: Leg, last: TraceStep) -> Fault:
@@ -237,8 +228,8 @@ def unknown(question: Question, leg: Leg, last: TraceStep) -> Fault:
                 f"no port of switch {name} has the MAC address {mac}; "
                 f"only the port_security of {called(port)} lists it",
             )
-    for step in [step for step in leg.tables if step.stage == Stage.LR_IN_ARP_RESOLVE][-1:]:
-        hop = text_of(step.next_hop(ipv6=question.ipv6), ipv6=question.ipv6)
+    if resolving := [step for step in leg.tables if step.stage == Stage.LR_IN_ARP_RESOLVE]:
+        hop = text_of(resolving[-1].next_hop(ipv6=question.ipv6), ipv6=question.ipv6)
         if cause := missing_router(question, last.datapath, hop, is_next_hop=hop != leg.seen_destination):
             return cause
     fact = with_missing_uplink(question, last.datapath, f"no port of switch {name} has the MAC address {mac}")

@@ -1,5 +1,8 @@
 """The values that a fix proposes for a new link: a name, a MAC address, a gateway chassis, a physical network and an IP
 address.
+
+A deleted row leaves traces in other rows. For example, if DHCP still names 10.0.1.1 as the router, a new router port
+gets that address as a `Guess`. A value without such a trace is a `Blank`.
 """
 
 from __future__ import annotations

@@ -1,5 +1,9 @@
 """The sources of the causes of a lost packet.
 
+For example, the trace ends with "r1 has no route to 10.0.2.2", and a check of `pyovn problems` finds that r1's port to
+that subnet has an invalid address. The answer keeps the verdict of the trace, adds the finding to its sentence, and
+takes the finding's row and fix.
+
 The trace and the facts about the hosts and the outside decide the verdict. The other sources only give a loss a better
 row and fix, because a trace often ends at a consequence of the real fault. Two further sources need a copy of the
 databases, and so come later: the removal of a row (`tools/repair/`) and the database's log (`tools/history/`).

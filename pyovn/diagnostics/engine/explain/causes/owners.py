@@ -1,6 +1,8 @@
 """Puts a negative answer into the words of the cloud that owns its row.
 
-A cloud reverts manual changes, so a fix must be made there.
+A cloud reverts manual changes, so a fix must be made there. For example, if an ACL of Neutron drops a packet, the fix
+`ovn-nbctl acl-add …` becomes `openstack security group rule create …`, and the answer names the group as its `owner`.
+If the cloud has no such command, the answer has advice instead of a fix.
 """
 
 from __future__ import annotations

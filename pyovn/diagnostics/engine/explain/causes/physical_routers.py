@@ -1,6 +1,7 @@
 """Finds the rows that contradict the physical routers which the user has stated.
 
-Without them, any next hop and VLAN is taken to work.
+Without them, any next hop and VLAN is taken to work. With them, it is a fault if a route has the next hop 172.16.0.9
+while the only stated router has 172.16.0.1, or if a localnet port has VLAN 100 while that router is on VLAN 200.
 """
 
 from __future__ import annotations
@@ -58,13 +59,10 @@ def former_gateway(question: Question, leg: Leg) -> Iterator[Fault]:
     """
     network = question.network
     port = leg.departed
-    if (
-        not leg.arrived
-        or port is None
-        or port.kind != "localnet"
-        or port.datapath != leg.port.datapath
-        or leg.port.kind
-    ):
+    if not leg.arrived or port is None or port.kind != "localnet":
+        return
+    is_from_vm_on_switch = not leg.port.kind and leg.port.datapath == port.datapath
+    if not is_from_vm_on_switch:
         return
     stated = [
         own.address.partition("/")[0] for router in stated_routers(network, port.datapath) for own in router.interfaces
@@ -78,19 +76,22 @@ def former_gateway(question: Question, leg: Leg) -> Iterator[Fault]:
 
 
 def on_other_vlan(question: Question, port: LogicalPort, hop: str) -> Iterator[Fault]:
+    """The causes if a stated router has a next hop on the network of a localnet port, but not on its VLAN."""
     network = question.network
     name, vlan = network.segment(port)
     for router in network.outside.router:
         for own in router.interfaces:
-            if joined(network, own.network) == joined(network, name) and own.address.partition("/")[0] == hop:
-                there = f"on VLAN {own.vlan}" if own.vlan else "without a VLAN"
-                fact = (
-                    f"{called(port)} leads to {segment_name((name, vlan))}, but the physical router {router.name} "
-                    f"has {hop} {there}"
-                )
-                words = ("set", f"tag_request={own.vlan}") if own.vlan else ("clear", "tag_request", "tag")
-                remedy = nbctl(words[0], "Logical_Switch_Port", port.name, *words[1:], joins=True)
-                yield Fault(fact, Row("Logical_Switch_Port", port.name, "tag_request"), (remedy,))
+            if joined(network, own.network) != joined(network, name) or own.address.partition("/")[0] != hop:
+                continue
+            if own.vlan:
+                where = f"on VLAN {own.vlan}"
+                words = ["set", "Logical_Switch_Port", port.name, f"tag_request={own.vlan}"]
+            else:
+                where = "without a VLAN"
+                words = ["clear", "Logical_Switch_Port", port.name, "tag_request", "tag"]
+            fact = f"{called(port)} leads to {segment_name((name, vlan))}, but the physical router {router.name}"
+            row = Row("Logical_Switch_Port", port.name, "tag_request")
+            yield Fault(f"{fact} has {hop} {where}", row, (nbctl(*words, joins=True),))
 
 
 def _private_on_internet(question: Question, leg: Leg, port: LogicalPort) -> Iterator[Fault]:
@@ -113,30 +114,27 @@ def _to_nobody(question: Question, leg: Leg, port: LogicalPort, hop: str) -> Ite
     """The cause if the next hop of a route is no stated router or machine, and has not answered ARP either."""
     network = question.network
     address = address_of(hop)
-    ports = (each.name for each, _ in network.routers(port.datapath))
-    if hop in stated_machines(network) or any(
-        (address.ip, address.ipv6) in network.mac_bindings(name) for name in ports
-    ):
+    routers = network.routers(port.datapath)
+    has_answered = any((address.ip, address.ipv6) in network.mac_bindings(each.name) for each, _ in routers)
+    if has_answered or hop in stated_machines(network):
         return
-    known = sorted({str(own) for own in external_gateways(network, port.datapath) if own.ipv6 == address.ipv6})
-    subnets = [own for _, own in network.routers(port.datapath)]
-    near = [each for each in known if any(own.covers(address_of(each)) for own in subnets)]
+    gateways = sorted({str(own) for own in external_gateways(network, port.datapath) if own.ipv6 == address.ipv6})
+    on_link = [gateway for gateway in gateways if any(own.covers(address_of(gateway)) for _, own in routers)]
+
     for step in reversed(leg.tables):
-        route = (
-            question.of_router(step, nb.LogicalRouterStaticRoute, "static_routes") if step.stage in ROUTING else None
-        )
-        if route and route.nexthop == hop:
-            fact = (
-                f"{hop}, the next hop of {called(step.datapath)}'s route {route.ip_prefix}, is not an address of a "
-                "physical router"
-            )
-            remedy: tuple[Fix, ...] = ()
-            if near:
-                new_hop = near[0] if len(near) == 1 else Blank("NEXTHOP", near)
-                remedy = (nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(new_hop)),)
-            if known:
-                fact += f"; they have {some_of(known)}"
-            yield Fault(
-                fact, route_row(step.datapath, route), remedy, Fate.PERHAPS_LOST, missing=missing_place(network, hop)
-            )
-            return
+        if step.stage not in ROUTING:
+            continue
+        route = question.of_router(step, nb.LogicalRouterStaticRoute, "static_routes")
+        if route is None or route.nexthop != hop:
+            continue
+        title = f"{hop}, the next hop of {called(step.datapath)}'s route {route.ip_prefix}"
+        fact = f"{title}, is not an address of a physical router"
+        if gateways:
+            fact += f"; they have {some_of(gateways)}"
+        remedy: tuple[Fix, ...] = ()
+        if on_link:
+            new_hop = on_link[0] if len(on_link) == 1 else Blank("NEXTHOP", on_link)
+            remedy = (nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(new_hop)),)
+        missing = missing_place(network, hop)
+        yield Fault(fact, route_row(step.datapath, route), remedy, Fate.PERHAPS_LOST, missing=missing)
+        return

@@ -1,8 +1,15 @@
-"""The commands that change a router's routes and policies, and the next hops that they propose."""
+"""The commands that change a router's routes and policies, and the next hops that they propose.
+
+No row states the next hop of a missing route, so it is a guess or a blank. For example:
+
+    vm1 ─ r1 ─ link ─ r2 ─ vm2             For a route from r1 to vm2, r2's address on the link.
+          └─ provider network              For a route from r1 to the internet, the only machine that r1 knows there.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from pyovn.catalogue.fix import Blank, Fix, Guess, nbctl
 from pyovn.catalogue.links import route_options
@@ -29,6 +36,15 @@ from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import RouterPortOptions
 
 
+class _Neighbor(NamedTuple):
+    """A logical router that is linked to another, directly or by a switch."""
+
+    router: str
+    """The UUID of its datapath."""
+    address: str
+    """Its address on that link."""
+
+
 def static_routes(question: Question, router: Datapath) -> list[nb.LogicalRouterStaticRoute]:
     row = question.northbound.row(nb.LogicalRouter, router.northbound)
     return question.northbound.among(nb.LogicalRouterStaticRoute, "_uuid", row.static_routes if row else [])
@@ -50,42 +66,48 @@ def route_removal(question: Question, router: Datapath, route: nb.LogicalRouterS
 def route_change(question: Question, leg: Leg, last: TraceStep, route: nb.LogicalRouterStaticRoute) -> Fix:
     """The command that changes a route's next hop, or removes the route if another one applies."""
     router = last.datapath
-    destination = destination_of(last)
-    if network_of(question, destination, router) or any(each != route for each in routes_for(question, last)):
+    is_connected = network_of(question, destination_of(last), router)
+    if is_connected or any(other != route for other in routes_for(question, last)):
         return route_removal(question, router, route)
-    options = route_options(route.route_table, route.policy)
+
     hop = next_hop(question, leg, router)
-    named = question.northbound.named(nb.LogicalRouterPort, route.output_port) if route.output_port else None
-    is_hop_wrong = hop == route.nexthop and (named is None or covers(named, hop))
-    words = "lr-route-add", question.record(router), route.ip_prefix, Blank("NEXTHOP") if is_hop_wrong else hop
-    port = ("--", "clear", "Logical_Router_Static_Route", route.uuid, "output_port") if route.output_port else ()
-    return nbctl("--may-exist", *options, *words, *port, joins=is_other_tenant(question, router, hop))
+    joins = is_other_tenant(question, router, hop)
+    output_port = question.northbound.named(nb.LogicalRouterPort, route.output_port) if route.output_port else None
+    # The present next hop can be right only if the output port is wrong.
+    if hop == route.nexthop and (output_port is None or covers(output_port, hop)):
+        hop = Blank("NEXTHOP")
+    words = ["lr-route-add", question.record(router), route.ip_prefix, hop]
+    if route.output_port:
+        words += "--", "clear", "Logical_Router_Static_Route", route.uuid, "output_port"
+    return nbctl("--may-exist", *route_options(route.route_table, route.policy), *words, joins=joins)
 
 
-def policy_exception(question: Question, leg: Leg, table: TraceStep, policy: nb.LogicalRouterPolicy) -> Fix:
+def policy_exception(question: Question, leg: Leg, step: TraceStep, policy: nb.LogicalRouterPolicy) -> Fix:
     """The command that adds a routing policy for just this traffic, with a higher priority than `policy`."""
-    options = *make_room("Logical_Router_Policy", policy), *(f"--chain={chain}" for chain in present(policy.chain))
     is_reply = leg is question.back
-    match = match_for(question, table.packet, ("src", "dst"), is_reply=is_reply)
-    side, far = ("inport", INPORT) if is_reply else ("outport", OUTPORT)
-    uplink = question.network.port_at(table.packet[far])
+    match = match_for(question, step.packet, ("src", "dst"), is_reply=is_reply)
+    uplink = question.network.port_at(step.packet[INPORT if is_reply else OUTPORT])
     if uplink and question.goal.key == INTERNET.key:
         # The port that leads to the internet stands for its servers. Only the user can choose the clients there.
-        near = match_for(question, table.packet, ("dst" if is_reply else "src",), is_reply=is_reply)
-        match = f"{side} == {quote(uplink.name)} && {near}"
-    words = "lr-policy-add", question.record(table.datapath), min(policy.priority + 1, HIGHEST)
-    return nbctl_rule(*options, *words, match=match, verdict="allow", ipv6=question.ipv6)
+        port_field, vm_side = ("inport", "dst") if is_reply else ("outport", "src")
+        of_vm = match_for(question, step.packet, (vm_side,), is_reply=is_reply)
+        match = f"{port_field} == {quote(uplink.name)} && {of_vm}"
+
+    words: list[object] = [*make_room("Logical_Router_Policy", policy)]
+    words += (f"--chain={chain}" for chain in present(policy.chain))
+    words += "lr-policy-add", question.record(step.datapath), min(policy.priority + 1, HIGHEST)
+    return nbctl_rule(*words, match=match, verdict="allow", ipv6=question.ipv6)
 
 
-def destination_of(table: TraceStep) -> str:
+def destination_of(step: TraceStep) -> str:
     """The packet's destination IP address when it entered this table."""
-    ipv6 = table.packet[slot.ETH_TYPE] == ETH_IPV6
-    return text_of(table.packet[slot.IPV6_DST if ipv6 else slot.NW_DST], ipv6=ipv6)
+    ipv6 = step.packet[slot.ETH_TYPE] == ETH_IPV6
+    return text_of(step.packet[slot.IPV6_DST if ipv6 else slot.NW_DST], ipv6=ipv6)
 
 
-def route_table(question: Question, table: TraceStep) -> str:
+def route_table(question: Question, step: TraceStep) -> str:
     """The route table of the port on which a packet entered the router."""
-    port = question.network.port_at(table.packet[INPORT])
+    port = question.network.port_at(step.packet[INPORT])
     row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
     return RouterPortOptions.route_table(row.options) if row else ""
 
@@ -118,53 +140,65 @@ def network_of(question: Question, destination: str, router: Datapath | None = N
 
 
 def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
-    """Suggest a next hop: the adjacent router nearest to the receiver, or the only external neighbor.
-
-    Otherwise the placeholder NEXTHOP.
-    """
+    """A guess for the next hop of a new route, or else the blank NEXTHOP."""
     network = question.network
-    receiver = question.receiver(leg)
-    beside = list(_neighbors(question, router))
-    if receiver is not None:
-        far = distances(network, receiver.datapath)
-        nearer = [(far[other], ip) for other, ip in beside if far.get(other, len(far)) < far.get(router.uuid, 0)]
-        return (
-            Guess(min(nearer)[1], "NEXTHOP", "that router is nearer to the receiver")
-            if nearer
-            else _any_hop(question, leg, router)
-        )
-    if not any(network.localnets(side.datapath) for side in network.peers(router.uuid)) and (
-        hop := _gateway_router(question, leg, beside)
-    ):
-        return Guess(hop, "NEXTHOP", "it is the nearest gateway router")
-    outward = [
-        port for port in network.ports(router.uuid) if (side := network.peer(port)) and network.localnets(side.datapath)
-    ]
-    learned = set()
-    for port in outward:
-        for ip, ipv6 in network.mac_bindings(port.name):
-            address = PortAddress(ip, ipv6, -1)
-            if ipv6 == question.ipv6 and any(own.covers(address) for own in addresses_in(port.addresses)):
-                learned.add(str(address))
-    passed = {table.datapath.uuid for table in leg.tables}
-    known = learned - {ip for _, ip in beside} if outward else {ip for other, ip in beside if other not in passed}
-    known = {each for port in outward for each in _stated_gateways(question, port)} or known
-    usual = {
-        str(hop) for side in map(network.peer, outward) if side for hop in physical_routers(network, side.datapath)
-    }
-    known = known & usual if len(known & usual) == 1 else known
-    if len(known) > 1:
-        # Of several neighbors, the one that no other route uses is probably meant.
-        known -= {route.nexthop for route in static_routes(question, router)}
-    if len(known) != 1:
+    neighbors = list(_neighbors(question, router))
+    if receiver := question.receiver(leg):
+        if address := _nearest_to(question, receiver, router, neighbors):
+            return Guess(address, "NEXTHOP", "that router is nearer to the receiver")
         return _any_hop(question, leg, router)
-    return Guess(known.pop(), "NEXTHOP", "the router has no other likely neighbor")
+
+    uplinks = {}
+    for port in network.ports(router.uuid):
+        side = network.peer(port)
+        if side and network.localnets(side.datapath):
+            uplinks[port] = side.datapath
+    if not uplinks and (address := _gateway_router(question, leg, neighbors)):
+        return Guess(address, "NEXTHOP", "it is the nearest gateway router")
+
+    if uplinks:
+        likely = _machines_outside(question, uplinks, neighbors)
+    else:
+        passed = {step.datapath.uuid for step in leg.tables}
+        likely = {neighbor.address for neighbor in neighbors if neighbor.router not in passed}
+    if len(likely) > 1:
+        # Of several neighbors, the one that no other route uses is probably meant.
+        likely -= {route.nexthop for route in static_routes(question, router)}
+    if len(likely) != 1:
+        return _any_hop(question, leg, router)
+    return Guess(likely.pop(), "NEXTHOP", "the router has no other likely neighbor")
+
+
+def _nearest_to(question: Question, receiver: LogicalPort, router: Datapath, neighbors: list[_Neighbor]) -> str | None:
+    """The address of the neighbor that is nearest to the receiver, if it is nearer than the router itself."""
+    distance = distances(question.network, receiver.datapath)
+    own_distance = distance.get(router.uuid, 0)
+    nearer = [each for each in neighbors if each.router in distance and distance[each.router] < own_distance]
+    nearest = min(nearer, key=lambda each: (distance[each.router], each.address), default=None)
+    return nearest.address if nearest else None
+
+
+def _machines_outside(question: Question, uplinks: dict[LogicalPort, str], neighbors: list[_Neighbor]) -> set[str]:
+    """The addresses on physical networks that may be routers. `uplinks` has the switch of each port to one."""
+    stated = {address for port in uplinks for address in _stated_gateways(question, port)}
+    learned = {address for port in uplinks for address in _learned_addresses(question, port)}
+    likely = stated or learned - {neighbor.address for neighbor in neighbors}
+    routers = {str(hop) for switch in uplinks.values() for hop in physical_routers(question.network, switch)}
+    return likely & routers if len(likely & routers) == 1 else likely
+
+
+def _learned_addresses(question: Question, port: LogicalPort) -> Iterator[str]:
+    """The addresses in the subnets of a router port for which it has a MAC binding."""
+    for ip, ipv6 in question.network.mac_bindings(port.name):
+        address = PortAddress(ip, ipv6, -1)
+        if ipv6 == question.ipv6 and any(own.covers(address) for own in addresses_in(port.addresses)):
+            yield str(address)
 
 
 def is_other_tenant(question: Question, router: Datapath, hop: str) -> bool:
     """Whether a next hop is a logical router that only a physical network links to this one."""
-    own = tenant_of(question.network, router.uuid)
-    return any(address == hop and other not in own for other, address in _neighbors(question, router))
+    own_tenant = tenant_of(question.network, router.uuid)
+    return any(each.address == hop and each.router not in own_tenant for each in _neighbors(question, router))
 
 
 def _any_hop(question: Question, leg: Leg, router: Datapath) -> Blank:
@@ -191,11 +225,10 @@ def has_way_out(question: Question, leg: Leg, router: Datapath) -> bool:
         if network.datapath(side.datapath).is_router:
             return True
         for port in network.ports(side.datapath):
-            if port.kind in (*OUTWARD, "switch") or (
-                port.kind in PAIRED and (peer := network.peer(port)) and peer.datapath != router.uuid
-            ):
-                return True
-            if not port.kind and port is not leg.port and _may_forward(question, port):
+            peer = network.peer(port) if port.kind in PAIRED else None
+            leads_elsewhere = port.kind in (*OUTWARD, "switch") or (peer and peer.datapath != router.uuid)
+            is_other_vm = not port.kind and port is not leg.port
+            if leads_elsewhere or (is_other_vm and _may_forward(question, port)):
                 return True
     return False
 
@@ -208,20 +241,21 @@ def _may_forward(question: Question, port: LogicalPort) -> bool:
     return is_open or port.name in question.network.guests
 
 
-def _gateway_router(question: Question, leg: Leg, beside: list[tuple[str, str]]) -> str:
-    """The address of the adjacent router that has a packet's destination, or else of the gateway router on the sender's
-    host.
+def _gateway_router(question: Question, leg: Leg, neighbors: list[_Neighbor]) -> str | None:
+    """The address of the one neighbor that has a packet's destination, or else of the one gateway router on the
+    sender's host.
     """
     network = question.network
-    address = leg.seen_destination
-    having = [ip for other, ip in beside if any(address in ips_of(port) for port in network.ports(other))]
-    local = [
-        ip
-        for other, ip in beside
-        if any(port.chassis == leg.port.chassis != "" for port in network.ports(other, "l3gateway"))
-    ]
-    found = having or local
-    return found[0] if len(found) == 1 else ""
+    with_destination = []
+    on_senders_host = []
+    for neighbor in neighbors:
+        if any(leg.seen_destination in ips_of(port) for port in network.ports(neighbor.router)):
+            with_destination.append(neighbor.address)
+        hosts = {port.chassis for port in network.ports(neighbor.router, "l3gateway")}
+        if leg.port.chassis and leg.port.chassis in hosts:
+            on_senders_host.append(neighbor.address)
+    found = with_destination or on_senders_host
+    return found[0] if len(found) == 1 else None
 
 
 def _stated_gateways(question: Question, port: LogicalPort) -> Iterator[str]:
@@ -235,13 +269,14 @@ def _stated_gateways(question: Question, port: LogicalPort) -> Iterator[str]:
             yield str(gateway)
 
 
-def _neighbors(question: Question, router: Datapath) -> Iterator[tuple[str, str]]:
-    """The routers that are linked to this one, directly or by a switch, with their addresses there."""
+def _neighbors(question: Question, router: Datapath) -> Iterator[_Neighbor]:
     for side in question.network.peers(router.uuid):
         beyond = question.network.datapath(side.datapath)
         if beyond.is_router:
-            yield from ((beyond.uuid, ip) for ip in ips_of(side) if (":" in ip) == question.ipv6)
-        else:
-            yield from (
-                (port.datapath, str(own.ip)) for port, own in question.routers(beyond) if port.datapath != router.uuid
-            )
+            for address in ips_of(side):
+                if (":" in address) == question.ipv6:
+                    yield _Neighbor(beyond.uuid, address)
+            continue
+        for port, own in question.routers(beyond):
+            if port.datapath != router.uuid:
+                yield _Neighbor(port.datapath, str(own.ip))

@@ -49,24 +49,33 @@ def disabled_router(question: Question, port: nb.LogicalRouterPort) -> Fault | N
 
 def missing_router(question: Question, switch: Datapath, address: str, *, is_next_hop: bool) -> Fault | None:
     """The cause if no port of a switch has an address, because the router port that should have it is broken."""
-    fact = f"no port on {place(switch)} has the address {address}"
     subnet = subnet_on(question, switch, address)
-    sides = [(side, peer_of(question, side)) for side in sides_of(question, switch.uuid)]
+    sides = sides_of(question, switch.uuid)
+    linked = list(filter(None, (peer_of(question, side) for side in sides)))
+
+    # A router port has the address, but does not work.
+    for port in linked:
+        if not has_address(port, address):
+            continue
+        if cause := disabled_router(question, port):
+            return cause
+        is_narrow = not covers(port, str(subnet[0])) and not covers(port, str(subnet[-1]))
+        return without_subnet(question, port, switch, subnet) if is_narrow else None
+    for port in free_ports(question):
+        if has_address(port, address):
+            return unlinked(question, port, switch)
+
+    # No router port has the address. The first address of a subnet is usually a router's.
+    fact = f"no port on {place(switch)} has the address {address}"
     is_gateway = is_next_hop or (subnet.num_addresses > 2 and as_address(address) == subnet[1])
-    for port in (port for _, port in sides if port and has_address(port, address)):
-        is_narrow = not any(covers(port, str(each)) for each in (subnet[0], subnet[-1]))
-        return disabled_router(question, port) or (
-            without_subnet(question, port, switch, subnet) if is_narrow else None
-        )
-    for port in (port for port in free_ports(question) if has_address(port, address)):
-        return unlinked(question, port, switch)
-    for side in (side for side, port in sides if port is None):
-        cause = dangling(question, side)
-        return cause if is_gateway else replace(cause, sentence=f"{fact}, and {cause.sentence}")
+    for side in sides:
+        if peer_of(question, side) is None:
+            cause = dangling(question, side)
+            return cause if is_gateway else replace(cause, sentence=f"{fact}, and {cause.sentence}")
     # A router may have a port for each subnet of a switch, as in Neutron.
-    served = [router_of(question, port) for _, port in sides if port and _is_in(port, subnet)]
-    for port in (port for _, port in sides if port and router_of(question, port) not in served):
-        if is_gateway or not port.networks:
+    routers_in_subnet = [router_of(question, port) for port in linked if _is_in(port, subnet)]
+    for port in linked:
+        if router_of(question, port) not in routers_in_subnet and (is_gateway or not port.networks):
             own = Guess(address, "IP", "a neighbor expects a router there") if is_gateway else ""
             cause = without_subnet(question, port, switch, subnet, own=own)
             return replace(cause, sentence=f"{fact}, and {cause.sentence}")

@@ -1,4 +1,9 @@
-"""Looks up the northbound rows around router ports, also of those that ovn-northd has not linked to anything."""
+"""Looks up the northbound rows around router ports, also of those that ovn-northd has not linked to anything.
+
+A link between a router and a switch has two rows. Its *side* is the switch's port of type `router`, whose option
+`router-port` names its *peer*, the router's port. A side without a peer is *dangling*, and a router port without a side
+is *free*.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,14 @@
-"""Says why ovn-northd does not use a static route: no port leads to its next hop, or its BFD session is down."""
+"""Says why ovn-northd does not use a static route. There are two reasons:
+
+- No port leads to its next hop (`unreachable_next_hop`). For example, the route has the next hop 172.16.0.1, but the
+  router's port on that network has lost the subnet 172.16.0.0/24. The cause then names that port, and not the route.
+- Its BFD session is down (`_without_session`). If the next hop is a logical router too, the databases may show why that
+  one does not answer: it has no gateway chassis there, or no session back.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from pyovn.catalogue.fault import Fault, Row
 from pyovn.catalogue.fix import Blank, atom, nbctl
@@ -39,7 +45,7 @@ def route_row(router: Datapath, row: nb.LogicalRouterStaticRoute, column: str = 
 
 def unused_route(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Fault | None:
     """The cause if a route is not used. If the next hop itself seems wrong, it has no remedy."""
-    cause = without_way(question, router, route) or _without_session(question, router, route)
+    cause = unreachable_next_hop(question, router, route) or _without_session(question, router, route)
     fact = f"{called(router)} does not use its route {route.ip_prefix} via {route.nexthop}"
     return cause and replace(cause, sentence=f"{fact}: {cause.sentence}")
 
@@ -54,32 +60,45 @@ def _leads_to(port: LogicalPort, address: str) -> bool:
     return is_link_local or any(own.covers(wanted) for own in addresses_in(port.addresses) if wanted)
 
 
-def without_way(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Fault | None:
-    ports = _ports(question, router)
-    name = route.output_port
+def unreachable_next_hop(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Fault | None:
+    """The cause if a router has no port by which a route could leave."""
     hop = route.nexthop
+    if hop in ("", "discard"):
+        return None
     if parse_address(hop) is None or "/" in hop:
-        return None if hop in ("", "discard") else Fault("that is not an IP address", route_row(router, route))
-    if name and name not in [port.name for port in ports]:
-        row = question.northbound.named(nb.LogicalRouterPort, name)
-        cause = router_ports.disabled_router(question, row) if row else _deleted_port(question, router, route)
-        is_shared = len(question.northbound.where(nb.LogicalRouter, "static_routes", route.uuid, columns="")) > 1
-        return cause or foreign_output_port(route, called(router), question.record(router), is_shared=is_shared)
-    if name:
+        return Fault("that is not an IP address", route_row(router, route))
+
+    ports = _ports(question, router)
+    if route.output_port:
+        ports = [port for port in ports if port.name == route.output_port]
+        if not ports:
+            return _wrong_output_port(question, router, route, route.output_port)
         # Any address of the right family will do, and each port has a link-local IPv6 address.
-        ports = [port for port in ports if port.name == name]
         if ":" in hop or any(":" not in own for own in ips_of(ports[0])):
             return None
     elif any(_leads_to(port, hop) for port in ports):
         return None
+
+    # Look for the port that should have the subnet of the next hop.
     for port in ports:
         row = question.northbound.named(nb.LogicalRouterPort, port.name)
         side = question.network.peer(port)
-        beyond = question.network.datapath(side.datapath) if side else None
-        if row and beyond and (name or _has_next_hop(question, router, beyond, hop)):
+        if row is None or side is None:
+            continue
+        beyond = question.network.datapath(side.datapath)
+        if route.output_port or _has_next_hop(question, router, beyond, hop):
             return router_ports.without_subnet(question, row, beyond, subnet_on(question, beyond, hop))
     fact = "no port of the router is on the network of the next hop"
     return _deleted_port(question, router, route) or Fault(fact, route_row(router, route))
+
+
+def _wrong_output_port(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute, name: str) -> Fault:
+    """The cause if a route's `output_port` is disabled, has been deleted, or belongs to another router."""
+    row = question.northbound.named(nb.LogicalRouterPort, name)
+    if cause := router_ports.disabled_router(question, row) if row else _deleted_port(question, router, route):
+        return cause
+    is_shared = len(question.northbound.where(nb.LogicalRouter, "static_routes", route.uuid, columns="")) > 1
+    return foreign_output_port(route, called(router), question.record(router), is_shared=is_shared)
 
 
 def _has_next_hop(question: Question, router: Datapath, beyond: Datapath, hop: str) -> bool:
@@ -106,41 +125,43 @@ def _deleted_port(question: Question, router: Datapath, route: nb.LogicalRouterS
     return None
 
 
-def _session_row(session: nb.BFD, column: str) -> Row:
-    return Row("BFD", f"{session.logical_port} {session.dst_ip}", column, session.uuid)
+def _wrong_in_session(session: nb.BFD, column: str, right_value: str, fact: str) -> Fault:
+    row = Row("BFD", f"{session.logical_port} {session.dst_ip}", column, session.uuid)
+    return Fault(fact, row, (nbctl("set", "BFD", session.uuid, f"{column}=" + atom(right_value)),))
 
 
-def _corrected(session: nb.BFD, column: str, value: str, fact: str) -> Fault:
-    return Fault(fact, _session_row(session, column), (nbctl("set", "BFD", session.uuid, f"{column}=" + atom(value)),))
+def _session_of(question: Question, route: nb.LogicalRouterStaticRoute) -> nb.BFD | None:
+    sessions = question.northbound.where(nb.BFD, "_uuid", route.bfd, columns=_SESSION) if route.bfd else []
+    return sessions[0] if sessions else None
+
+
+def _port_of_route(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> LogicalPort | None:
+    """The port by which a route leaves."""
+    for port in _ports(question, router):
+        if port.name == route.output_port or (not route.output_port and _leads_to(port, route.nexthop)):
+            return port
+    return None
 
 
 def _without_session(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Fault | None:
-    sessions = question.northbound.where(nb.BFD, "_uuid", route.bfd, columns=_SESSION) if route.bfd else []
-    session = next(iter(sessions), None)
+    """The cause if a route depends on a BFD session that is not up."""
+    session = _session_of(question, route)
     if session is None or session.dst_ip != route.nexthop:
         return None
-    decided = route_row(router, route, "bfd")
-    remedy = nbctl("clear", ROUTE, route.uuid, "bfd", guess="it is a guess that the next hop works, and only lacks BFD")
-    ports = _ports(question, router)
-    port = next(
-        (
-            each
-            for each in ports
-            if each.name == route.output_port or (not route.output_port and _leads_to(each, route.nexthop))
-        ),
-        None,
-    )
+    port = _port_of_route(question, router, route)
     if port and port.name != session.logical_port:
-        return _corrected(
-            session, "logical_port", port.name, f"its BFD session is on {session.logical_port}, and not on {port.name}"
-        )
+        fact = f"its BFD session is on {session.logical_port}, and not on {port.name}"
+        return _wrong_in_session(session, "logical_port", port.name, fact)
     if session.status == "up":
         return None
     if port and not has_gateway(port):
         return _without_host(question, port, session.dst_ip)
+
     fact = f"BFD says that the next hop is {session.status or 'unknown'}"
-    cause = next(_silent_peer(question, port, session.dst_ip), None) if port else None
-    return replace(cause, sentence=f"{fact}, and {cause.sentence}") if cause else Fault(fact, decided, (remedy,))
+    if port and (cause := next(_silent_peer(question, port, session.dst_ip), None)):
+        return replace(cause, sentence=f"{fact}, and {cause.sentence}")
+    remedy = nbctl("clear", ROUTE, route.uuid, "bfd", guess="it is a guess that the next hop works, and only lacks BFD")
+    return Fault(fact, route_row(router, route, "bfd"), (remedy,))
 
 
 def _without_host(question: Question, port: LogicalPort, address: str) -> Fault:
@@ -157,53 +178,62 @@ def _silent_peer(question: Question, port: LogicalPort, address: str) -> Iterato
         return
     switch = network.datapath(side.datapath)
     peers = [peer for peer, own in network.routers(switch.uuid) if str(own) == address]
-    if not peers:
-        yield from filter(None, [router_ports.missing_router(question, switch, address, is_next_hop=True)])
+    if not peers and (cause := router_ports.missing_router(question, switch, address, is_next_hop=True)):
+        yield cause
     for each in (port, *peers):
         yield from gateway_faults(question, each, switch)
     for peer in peers:
-        yield from _session_back(question, peer, port)
+        yield from _faults_of_peer(question, peer, port)
 
 
-def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> Iterator[Fault]:
-    """The reasons for which the logical router at the far end of a BFD session does not run its half."""
-    northbound = question.northbound
-    own = ips_of(port)
+def _faults_of_peer(question: Question, peer: LogicalPort, port: LogicalPort) -> Iterator[Fault]:
+    """The reasons for which the router port `peer` does not run its half of a BFD session with `port`."""
+    addresses = ips_of(port)
+    if not addresses:
+        return
+    if not has_gateway(peer):
+        yield _without_host(question, peer, addresses[0])
     router = question.network.datapath(peer.datapath)
-    if not has_gateway(peer) and own:
-        yield _without_host(question, peer, own[0])
     for route in static_routes(question, router):
-        if not route.bfd:
-            continue
-        for session in northbound.where(nb.BFD, "_uuid", route.bfd, columns=_SESSION):
-            if session.dst_ip in own and session.logical_port != peer.name:
-                fact = f"the BFD session of {called(router)} is on {session.logical_port}, and not on {peer.name}"
-                yield _corrected(session, "logical_port", peer.name, fact)
-            elif route.nexthop in own and session.dst_ip != route.nexthop:
-                yield _corrected(
-                    session, "dst_ip", route.nexthop, f"the BFD session of {peer.name} is with {session.dst_ip}"
-                )
-            elif session.dst_ip in own and route.nexthop not in own:
-                fact = (
-                    f"{called(router)} runs no session back, because its route {route.ip_prefix} has the next hop "
-                    f"{route.nexthop}"
-                )
-                yield Fault(
-                    fact,
-                    route_row(router, route),
-                    (nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(session.dst_ip)),),
-                )
-    sessions = [
-        row for row in northbound.where(nb.BFD, "logical_port", peer.name, columns=_SESSION) if row.dst_ip in own
-    ]
-    if all(row.status == "admin_down" for row in sessions) and own:
-        fact = f"no route of {called(router)} uses a BFD session with {own[0]}, so {peer.name} does not answer"
-        routes = [route for route in static_routes(question, router) if route.nexthop in own]
-        words = "--may-exist", "--bfd", "lr-route-add", question.record(router)
-        subnet = (
-            network_of(question, question.there.source, question.network.datapath(port.datapath))
-            if question.there
-            else ""
-        )
-        remedy = nbctl(*words, routes[0].ip_prefix if routes else subnet or Blank("SUBNET"), own[0], peer.name)
-        yield Fault(fact, Row("Logical_Router", called(router), "static_routes", router.northbound), (remedy,))
+        if cause := _wrong_route_back(question, peer, route, addresses):
+            yield cause
+
+    # A session that no route uses has the status admin_down.
+    sessions = question.northbound.where(nb.BFD, "logical_port", peer.name, columns=_SESSION)
+    if all(session.status == "admin_down" for session in sessions if session.dst_ip in addresses):
+        yield _no_route_back(question, peer, port)
+
+
+def _wrong_route_back(
+    question: Question, peer: LogicalPort, route: nb.LogicalRouterStaticRoute, addresses: Sequence[str]
+) -> Fault | None:
+    """The cause if a route of the peer's router, or its session, is meant for one of the `addresses` and has a mistake."""
+    router = question.network.datapath(peer.datapath)
+    session = _session_of(question, route)
+    if session is None:
+        return None
+    if session.dst_ip in addresses and session.logical_port != peer.name:
+        fact = f"the BFD session of {called(router)} is on {session.logical_port}, and not on {peer.name}"
+        return _wrong_in_session(session, "logical_port", peer.name, fact)
+    if route.nexthop in addresses and session.dst_ip != route.nexthop:
+        fact = f"the BFD session of {peer.name} is with {session.dst_ip}"
+        return _wrong_in_session(session, "dst_ip", route.nexthop, fact)
+    if session.dst_ip in addresses and route.nexthop not in addresses:
+        fact = f"{called(router)} runs no session back, because its route {route.ip_prefix} has the next hop"
+        remedy = nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(session.dst_ip))
+        return Fault(f"{fact} {route.nexthop}", route_row(router, route), (remedy,))
+    return None
+
+
+def _no_route_back(question: Question, peer: LogicalPort, port: LogicalPort) -> Fault:
+    """The cause if no route of the peer's router uses a session with `port`."""
+    network = question.network
+    router = network.datapath(peer.datapath)
+    addresses = ips_of(port)
+    prefixes = [route.ip_prefix for route in static_routes(question, router) if route.nexthop in addresses]
+    if question.there and (subnet := network_of(question, question.there.source, network.datapath(port.datapath))):
+        prefixes.append(subnet)
+    prefix = prefixes[0] if prefixes else Blank("SUBNET")
+    remedy = nbctl("--may-exist", "--bfd", "lr-route-add", question.record(router), prefix, addresses[0], peer.name)
+    fact = f"no route of {called(router)} uses a BFD session with {addresses[0]}, so {peer.name} does not answer"
+    return Fault(fact, Row("Logical_Router", called(router), "static_routes", router.northbound), (remedy,))

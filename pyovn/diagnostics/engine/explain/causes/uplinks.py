@@ -1,7 +1,9 @@
 """Explains a loss by a fault between a router and its physical network, which the trace of the packet does not show by
 itself.
 
-Each port is checked along its chain: the router, its link to a switch, that switch's localnet port, and the VLAN.
+For example, a request for a floating IP gets no ARP reply, because the router's port has lost its link to the provider
+network. The trace shows only the silence. So the router that owns the address is looked up, and its port is checked
+along its chain: the router, its link to a switch, that switch's localnet port, and the VLAN.
 """
 
 from __future__ import annotations
@@ -25,7 +27,7 @@ from pyovn.diagnostics.engine.explain.causes.router_rows import (
     routes_of,
     subnet_of,
 )
-from pyovn.diagnostics.engine.explain.causes.unused_routes import ROUTE, without_way
+from pyovn.diagnostics.engine.explain.causes.unused_routes import ROUTE, unreachable_next_hop
 from pyovn.diagnostics.engine.explain.packet_trace import Leg
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.reach.values import INPORT, OUTPORT
@@ -38,6 +40,7 @@ from pyovn.schemas import nb, sb
 
 
 def _link_faults(question: Question, port: nb.LogicalRouterPort) -> Iterator[Fault]:
+    """The faults of the first broken part of the chain from a router port to its physical network."""
     network = question.network
     binding = question.network.port(port.name)
     side = network.peer(binding) if binding else None
@@ -96,14 +99,16 @@ def cut_off_router(question: Question) -> Iterator[Fault]:
         if row and row.uuid not in visited and (row.uuid in owners or has_address(port, address)):
             for cause in _link_faults(question, port):
                 yield replace(cause, sentence=f"{address} belongs to router {row.name}, but {cause.sentence}")
+
+    # A deleted port has left no row with the subnet, but the routes that used it remain.
+    subnet = str(subnet_of(address))
     for router in map(datapath_of, network.southbound.where(sb.DatapathBinding)):
-        if router.is_router and router.northbound in owners - visited:
-            routes = [
-                route for route in static_routes(question, router) if is_within(route.nexthop, str(subnet_of(address)))
-            ]
-            causes = (without_way(question, router, route) for route in routes)
-            for cause in (each for each in causes if each and each.row and each.row.table != ROUTE):
-                yield replace(cause, sentence=f"{address} belongs to router {called(router)}, but {cause.sentence}")
+        if not router.is_router or router.northbound not in owners - visited:
+            continue
+        for route in static_routes(question, router):
+            fault = unreachable_next_hop(question, router, route) if is_within(route.nexthop, subnet) else None
+            if fault and fault.row and fault.row.table != ROUTE:
+                yield replace(fault, sentence=f"{address} belongs to router {called(router)}, but {fault.sentence}")
 
 
 def uplink_faults(question: Question) -> Iterator[Fault]:
@@ -126,25 +131,17 @@ def _without_gateways(question: Question, leg: Leg) -> Iterator[Fault]:
     """
     network = question.network
     steps = [step for step in leg.tables if step.datapath.is_router]
-    for port in dict.fromkeys(network.port_at(step.packet[at]) for step in steps for at in (INPORT, OUTPORT)):
-        side = network.peer(port) if port else None
-        row = (
-            question.northbound.named(nb.LogicalRouterPort, port.name)
-            if port and side and network.localnets(side.datapath)
-            else None
-        )
-        if port is None or side is None or row is None:
+    ports = [network.port_at(step.packet[field]) for step in steps for field in (INPORT, OUTPORT)]
+    for port in dict.fromkeys(filter(None, ports)):
+        side = network.peer(port)
+        if side is None or not network.localnets(side.datapath):
             continue
+        row = question.northbound.named(nb.LogicalRouterPort, port.name)
         router = network.datapath(port.datapath)
-        if any(covers(row, rule.external_ip) for rule in nat_rules(question, router)):
-            yield from filter(
-                None,
-                [
-                    without_gateway(
-                        question, router.uuid, side.datapath, f"{called(router)} has a NAT rule at {port.name}"
-                    )
-                ],
-            )
+        if row and any(covers(row, rule.external_ip) for rule in nat_rules(question, router)):
+            fact = f"{called(router)} has a NAT rule at {port.name}"
+            if cause := without_gateway(question, router.uuid, side.datapath, fact):
+                yield cause
 
 
 def answered_without_gateway(question: Question, leg: Leg) -> Iterator[Fault]:
@@ -152,11 +149,9 @@ def answered_without_gateway(question: Question, leg: Leg) -> Iterator[Fault]:
     gateway there. Any number of hosts may answer, and the physical switches may still send the ping to a former
     gateway.
     """
-    if (
-        leg.arrived
-        and leg.is_answered_by_router
-        and any(question.network.localnet_at(step.packet[INPORT]) for step in leg.tables)
-    ):
+    if not leg.arrived or not leg.is_answered_by_router:
+        return
+    if any(question.network.localnet_at(step.packet[INPORT]) for step in leg.tables):
         for cause in _without_gateways(question, leg):
             port = question.northbound.named(nb.LogicalRouterPort, cause.row.name) if cause.row else None
             if port and has_address(port, leg.destination):
