@@ -3,13 +3,15 @@ stopped.
 
 A stopped ovn-controller removes its chassis and its tunnels, but leaves its flows. The host then still forwards the
 traffic that needs no tunnel. The only trace of it in the databases is that its port bindings stay `up`, as they do
-after `ovn-sbctl chassis-del`.
+after `ovn-sbctl chassis-del`. Such a port is *stranded*.
+
+For example, if vm2 is stranded, its packets to a VM of another host are lost. Those to a physical network may pass.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from itertools import pairwise
+from itertools import chain, pairwise
 from shlex import quote
 
 from pyovn.catalogue.binding import Lagging
@@ -63,7 +65,7 @@ def lagging_hosts(network: ReadNetwork) -> list[Lagging]:
 
 def needs_tunnel(question: Question) -> bool:
     """Whether the packet or its reply needs a tunnel between a registered host and an absent one."""
-    for before, after in (pair for leg in question.legs for pair in pairwise(leg.tables)):
+    for before, after in chain.from_iterable(pairwise(leg.tables) for leg in question.legs):
         is_sent = before.host and after.packet[HOST] == NO_HOST
         is_received = after.host and before.packet[HOST] == NO_HOST
         # Within a router, an absent host may need no tunnel to send, because of `redirect-type=bridged`.
@@ -81,18 +83,16 @@ def old_flows(network: ReadNetwork, senders: Iterable[End], targets: Iterable[En
     stranded = {port.name: port for port in _all_stranded(network)}
     if not stranded:
         return ""
-    # Only these endpoints can exchange packets with such a host without a tunnel.
-    near = [
-        [
-            end.port
-            for end in ends
-            if end.port is None or end.port.name in stranded or network.localnets(end.port.datapath)
-        ]
-        for ends in (senders, targets)
-    ]
-    vms = sorted({port.name for ports in near for port in ports if port} & stranded.keys())
+
+    def needs_no_tunnel(end: End) -> bool:
+        return end.port is None or end.port.name in stranded or bool(network.localnets(end.port.datapath))
+
+    near_senders = list(filter(needs_no_tunnel, senders))
+    near_targets = list(filter(needs_no_tunnel, targets))
+    vms = sorted({end.port.name for end in (*near_senders, *near_targets) if end.port} & stranded.keys())
     gateways = [name for name, port in stranded.items() if port.kind in GATEWAYS]
-    if not all(near) or not (names := vms or gateways):
+    names = vms or gateways
+    if not near_senders or not near_targets or not names:
         return ""
     shown = [shown_port(network, stranded[name]) for name in names]
     return (

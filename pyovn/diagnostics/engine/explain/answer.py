@@ -1,11 +1,15 @@
 """Answers whether one endpoint reaches another, and finds the row that decides it.
 
-`decide` chooses the addresses to try, and `explain` answers for one pair of them, in four steps:
+`decide` chooses the addresses to try, and `explain` answers for one pair of them, in four steps. The example is a
+question from vm1 to a VIP with the backends web1 and web2.
 
-1. Trace the request and its reply through the logical flows, once for each backend or route.
-2. Find the causes of each trace that ends too early (`causes/ordered.py`).
+1. Trace the request and its reply through the logical flows, once for each backend or route. Each result is an
+   *attempt*: a copy of the question with its traces. Here there are two.
+2. Find the causes of each trace that ends too early (`causes/ordered.py`). An ACL drops the request at web2, so the
+   answer is "yes, but only sometimes", with a fix for that ACL.
 3. Give up with *unknown* if the flows on the path are not those of the northbound rows.
-4. Add the reasons to doubt the result, and let the twin settle those that it can.
+4. Add the reasons to doubt the result, and let the twin settle those that it can. If the host of web1 has not applied
+   the latest changes, the answer becomes *unknown*.
 """
 
 from __future__ import annotations
@@ -32,7 +36,7 @@ from pyovn.diagnostics.engine.explain.depends import (
 )
 from pyovn.diagnostics.engine.explain.doubts import reasons_to_doubt
 from pyovn.diagnostics.engine.explain.gateway_reports import failed_uplinks
-from pyovn.diagnostics.engine.explain.guest_doubts import second_interfaces, sparing_hairpin
+from pyovn.diagnostics.engine.explain.guest_doubts import doubted_if_hairpin, second_interfaces
 from pyovn.diagnostics.engine.explain.leads import with_leads
 from pyovn.diagnostics.engine.explain.notes import notes
 from pyovn.diagnostics.engine.explain.outdated import hosts_on_path, outdated_on_path, unchecked_hosts
@@ -237,7 +241,7 @@ def explain(question: Question) -> Answer:
     attempts = trace_paths(question)
     paths = []
     for attempt in attempts:
-        losses = [sparing_hairpin(attempt, loss) for loss in causes(attempt)]
+        losses = [doubted_if_hairpin(attempt, loss) for loss in causes(attempt)]
         paths.append(Path(attempt, losses))
 
     answer = _engine_answer(question, paths)

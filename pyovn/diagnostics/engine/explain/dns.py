@@ -10,7 +10,7 @@ from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.answer import decide
-from pyovn.diagnostics.engine.explain.outdated import outdated
+from pyovn.diagnostics.engine.explain.outdated import outdated_at
 from pyovn.diagnostics.engine.explain.question import PacketKind, Question
 from pyovn.diagnostics.engine.explain.result import Answer
 from pyovn.diagnostics.engine.explain.traces import traced
@@ -107,12 +107,10 @@ def _is_looked_up(attempts: Sequence[Question]) -> bool:
 
 def _by_ovn(question: Question, to_server: Answer, sentence: str) -> Answer:
     """The *yes* for a query that the VM's own host answers."""
-    network = question.network
     port = question.start.port
     assert port is not None
     answer = Answer(to_server.source, to_server.destination, to_server.traffic, sentence, to_server.way[:2])
-    late = outdated(network, lambda hosts: hosts & {network.host_of(port)}) if question.on_hosts else ()
-    return judged(answer, late)
+    return judged(answer, outdated_at(question, port))
 
 
 def _about_server(answer: Answer) -> Answer:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from typing import TYPE_CHECKING
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.answer import about_deleted_port, decide, is_one_kind, traffic_of
@@ -13,9 +12,6 @@ from pyovn.diagnostics.model.endpoints.groups import is_name, single_end
 from pyovn.diagnostics.model.endpoints.lookup import End
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.schemas import vswitch
-
-if TYPE_CHECKING:
-    pass
 
 SERVICES = ("dhcp", "dns", "metadata")
 

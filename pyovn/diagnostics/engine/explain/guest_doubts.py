@@ -49,6 +49,10 @@ def second_interfaces(question: Question) -> Iterator[Fault]:
 def _rivalries(
     question: Question, port: LogicalPort, row: nb.LogicalSwitchPort, reporters: list[Host]
 ) -> Iterator[str]:
+    """The sentences about a bound port of which these hosts report that they cannot bind or keep it.
+
+    Either `requested-chassis` excludes such a host, or it and the holder take the port from each other.
+    """
     wanted = REQUESTED(row.options)
     holder = host_name(question, question.network.host_of(port))
     others = [host for host in reporters if host.uuid != port.chassis]
@@ -70,17 +74,16 @@ def _rivalries(
         )
 
 
-def sparing_hairpin(question: Question, loss: Fault) -> Fault:
-    """A loss that is not certain if it comes from the MAC address in the sender's `addresses`, and the sender is a
-    backend of the destination. A switch returns such packets without looking up that address.
+def doubted_if_hairpin(question: Question, loss: Fault) -> Fault:
+    """Make a loss uncertain if it rests on the MAC address in the sender's `addresses`, and the sender is a backend of
+    the destination. A switch returns such packets to the sender's real MAC address, without looking it up.
     """
     port = question.start.port
     there = question.there
     if port is None or there is None or loss.row is None or loss.row.name != port.name:
         return loss
-    is_refused = loss.row.column == "port_security" and set(macs_in(port.security)).isdisjoint(macs_in(port.addresses))
-    if (is_refused or loss.kind is Kind.MAC_ADDRESS) and there.source in translated_to(
-        question.network, there.destination
-    ):
+    has_other_mac = set(macs_in(port.security)).isdisjoint(macs_in(port.addresses))
+    is_about_mac = loss.kind is Kind.MAC_ADDRESS or (loss.row.column == "port_security" and has_other_mac)
+    if is_about_mac and there.source in translated_to(question.network, there.destination):
         return replace(loss, fate=Fate.PERHAPS_LOST)
     return loss

@@ -1,8 +1,16 @@
-"""Finds the ACL or routing policy that was probably meant to match a packet, and the one condition that fails."""
+"""Finds the ACL or routing policy that was probably meant to match a packet, and the one condition that fails.
+
+A match is split at `&&`. For example, a packet from 10.0.1.3 to port 22 is dropped, and these rules allow traffic:
+
+    ip4.src == 10.0.1.2 && tcp.dst == 22    one condition fails: "would allow it, but 10.0.1.3 does not match …"
+    ip4.src == 10.0.1.2 && tcp.dst == 80    two conditions fail, so it is no near miss
+
+A rule whose conditions all hold is a near miss if it comes too late. Of several misses, the most surprising is noted.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from enum import IntEnum
 from typing import NamedTuple
 
@@ -61,24 +69,39 @@ def near_miss(question: Question) -> Iterator[str]:
     leg = question.there
     if leg is None or not leg.resolved or not leg.tables:
         return
-    steps = [step for step in leg.tables if step.stage in ACL_EVAL]
-    found: list[NearMiss] = []
+    last = leg.tables[-1]
+    evaluations = [step for step in leg.tables if step.stage in ACL_EVAL]
     if leg.arrived:
-        for step in steps:
-            if _may_fail_open(question, step):
-                found += (each for each in _misses(question, leg, step) if each.kind is Miss.PORT_GROUP)
-    elif steps and leg.tables[-1].stage in (*ACL_EVAL, *ACL_ACTION):
-        found += _misses(question, leg, steps[-1])
-        if not any(each.kind <= Miss.PRIORITY for each in found):
-            # A rule for other peers or ports is a weak sign, so say where else the port's rules could be.
-            misses = [min(each) for each in (found, list(_of_other_groups(question, leg, steps[-1]))) if each]
-            yield from (miss.sentence for miss in misses)
-            yield from _searched_groups(question, steps[-1], [miss.group for miss in misses])
-            return
-    elif leg.tables[-1].stage == Stage.LR_IN_POLICY:
-        found += _of_policies(question, leg, leg.tables[-1])
-    if found:
-        yield min(found).sentence
+        yield from _most_surprising(_failing_open(question, leg, evaluations))
+    elif evaluations and last.stage in (*ACL_EVAL, *ACL_ACTION):
+        yield from _about_dropped(question, leg, evaluations[-1])
+    elif last.stage == Stage.LR_IN_POLICY:
+        yield from _most_surprising(_of_policies(question, leg, last))
+
+
+def _most_surprising(misses: Iterable[NearMiss]) -> list[str]:
+    """The sentence of one miss, if there are any."""
+    return [miss.sentence for miss in sorted(misses)[:1]]
+
+
+def _failing_open(question: Question, leg: Leg, evaluations: list[TraceStep]) -> Iterator[NearMiss]:
+    """The ACLs that do not drop a packet only because of a port group."""
+    for step in evaluations:
+        if _may_fail_open(question, step):
+            yield from (miss for miss in _misses(question, leg, step) if miss.kind is Miss.PORT_GROUP)
+
+
+def _about_dropped(question: Question, leg: Leg, step: TraceStep) -> Iterator[str]:
+    """The notes on a packet that an ACL drops."""
+    best = min(_misses(question, leg, step), default=None)
+    if best and best.kind <= Miss.PRIORITY:
+        yield best.sentence
+        return
+    # A rule for other peers or ports is a weak sign, so say where else the port's rules could be.
+    of_other_group = min(_of_other_groups(question, leg, step), default=None)
+    misses = [miss for miss in (best, of_other_group) if miss]
+    yield from (miss.sentence for miss in misses)
+    yield from _searched_groups(question, step, [miss.group for miss in misses])
 
 
 def _of_policies(question: Question, leg: Leg, step: TraceStep) -> Iterator[NearMiss]:
@@ -136,13 +159,8 @@ def _misses(question: Question, leg: Leg, step: TraceStep) -> Iterator[NearMiss]
         parts = conjuncts(acl.row.match)
         failing = [part for part in parts if not holds(question, leg, step, part)]
         if len(failing) > 1:
-            # A condition on an address implies its family.
-            implied = {field.partition(".")[0] for part in failing for field in match_uses(part).fields if "." in field}
-            failing = [part for part in failing if part not in implied]
-        is_outranked = deciding is not None and (-acl.row.tier, acl.row.priority) < (
-            -deciding.row.tier,
-            deciding.row.priority,
-        )
+            failing = _without_implied(failing)
+        is_outranked = deciding is not None and _precedence(acl.row) < _precedence(deciding.row)
         if (acl.row.direction == "from-lport") != step.is_ingress:
             # The output port is not known yet when a packet enters the switch.
             if not failing and not step.is_ingress and any("outport" in match_uses(part).fields for part in parts):
@@ -157,6 +175,18 @@ def _misses(question: Question, leg: Leg, step: TraceStep) -> Iterator[NearMiss]
             elif len(parts) > 1 and (miss := _by_header(question, leg, failing[0], step.packet[slot.TP_DST])):
                 group = acl.holder if acl.kind == "port group" else ""
                 yield NearMiss(miss.kind, f"{acl.title} would {verb} it, but {miss.sentence}", group)
+
+
+def _without_implied(conditions: list[str]) -> list[str]:
+    """Leave out a protocol that another condition implies, as `ip4.src == 10.0.1.2` implies `ip4`."""
+    fields = {field for condition in conditions for field in match_uses(condition).fields}
+    implied = {field.partition(".")[0] for field in fields if "." in field}
+    return [condition for condition in conditions if condition not in implied]
+
+
+def _precedence(acl: nb.ACL) -> tuple[int, int]:
+    """Higher for the ACL that is evaluated first."""
+    return -acl.tier, acl.priority
 
 
 def _of_other_groups(question: Question, leg: Leg, step: TraceStep) -> Iterator[NearMiss]:
@@ -176,10 +206,9 @@ def _of_other_groups(question: Question, leg: Leg, step: TraceStep) -> Iterator[
         for row in question.southbound.where(sb.PortGroup, columns="name")
         if row.name.startswith(prefix)
     }
-    groups = question.northbound.among(nb.PortGroup, "name", sorted(names - own)) + question.northbound.where(
-        nb.PortGroup, "ports", None
-    )
-    for group in groups[:MAX_GROUPS]:
+    on_switch = question.northbound.among(nb.PortGroup, "name", sorted(names - own))
+    empty = question.northbound.where(nb.PortGroup, "ports", None)
+    for group in [*on_switch, *empty][:MAX_GROUPS]:
         for row in question.northbound.among(nb.ACL, "_uuid", group.acls):
             if row.action in ALLOWING and (row.direction == "from-lport") == step.is_ingress:
                 failing = [part for part in conjuncts(row.match) if not holds(question, leg, step, part)]
@@ -227,9 +256,8 @@ def _by_port_group(question: Question, leg: Leg, step: TraceStep, condition: str
             f"{called(leg.port)} is on another host, and a host knows only its own members of {groups}; "
             "ovn-trace does not show this"
         )
-    if titles and not question.southbound.among(
-        sb.PortGroup, "name", [f"{step.datapath.key}_{name}" for name in titles]
-    ):
+    on_switch = [f"{step.datapath.key}_{name}" for name in titles]
+    if titles and not question.southbound.among(sb.PortGroup, "name", on_switch):
         return f"{some_of(list(titles.values()))} has no member on this switch"
     empty = empty_groups(question.network, step.datapath.key, optional_groups(condition))
     if empty and may_run_upstream(question.network, step.host):
@@ -274,8 +302,9 @@ def _by_header(question: Question, leg: Leg, condition: str, number: int) -> Nea
                     f"{subject} is not in {describe(nb.AddressSet, sets[0], {}) or _set_title(question, sets[0])}",
                 )
             return NearMiss(Miss.PEER, f"{subject} does not match {condition}")
-    if fields and all(field.startswith(f"ip{10 - version}") for field in fields):
-        return NearMiss(Miss.FAMILY, f"is only for IPv{10 - version}")
+    other_version = 4 if question.ipv6 else 6
+    if fields and all(field.startswith(f"ip{other_version}") for field in fields):
+        return NearMiss(Miss.FAMILY, f"is only for IPv{other_version}")
     if f"{question.traffic.protocol}.dst" in fields:
         return NearMiss(Miss.L4_PORT, f"the port is {number}, and it needs {condition}")
     return None

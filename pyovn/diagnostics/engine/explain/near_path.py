@@ -1,5 +1,12 @@
-"""Chooses the northbound rows that may have to do with a lost packet: those on its path, their neighbors, and those
-with its addresses.
+"""Chooses the northbound rows that may have to do with a lost packet, so that only those are checked for mistakes.
+
+For example, a packet from vm1 to 10.0.2.2 is lost in the router r1:
+
+    The ports of the path    r1-web, web-r1 and vm1, and the receiver's port
+    r1                       its policies; its routes, NAT rules and ports for the packet's addresses; the router itself
+    The switch web           its links to routers and physical networks; the switch itself
+
+The other VMs of web, and r1's routes for other prefixes, are left out. So are all other switches and routers.
 """
 
 from __future__ import annotations
@@ -31,13 +38,13 @@ def rows_near(question: Question) -> Iterator[Key]:
         yield from key_of_port(question, port)
     for datapath in datapaths_on_path(question):
         if datapath.is_router:
-            yield from _of_router(question, datapath, addresses)
+            yield from _rows_of_router(question, datapath, addresses)
         else:
-            yield from _of_switch(question, datapath)
+            yield from _rows_of_switch(question, datapath)
         yield from ((nb.LoadBalancer, row.uuid) for row in balancers_for(question, datapath, addresses))
 
 
-def key_of(question: Question, row: Row | None) -> Iterator[Key]:
+def key_of_row(question: Question, row: Row | None) -> Iterator[Key]:
     """The northbound row that a cause names, if it exists."""
     table = tables_of(nb).get(row.table) if row else None
     if row is None or table is None:
@@ -114,7 +121,7 @@ def _may_cover(prefix: str, addresses: list[str]) -> bool:
     return parse_address(prefix) is None or any(is_within(address, prefix) for address in addresses)
 
 
-def _of_router(question: Question, router: Datapath, addresses: list[str]) -> Iterator[Key]:
+def _rows_of_router(question: Question, router: Datapath, addresses: list[str]) -> Iterator[Key]:
     row = question.northbound.row(nb.LogicalRouter, router.northbound)
     if row is None:
         return
@@ -133,7 +140,7 @@ def _of_router(question: Question, router: Datapath, addresses: list[str]) -> It
     yield nb.LogicalRouter, row.uuid
 
 
-def _of_switch(question: Question, switch: Datapath) -> Iterator[Key]:
+def _rows_of_switch(question: Question, switch: Datapath) -> Iterator[Key]:
     """A switch and its links.
 
     The links to routers count only on the switch of a VM that was asked about, because a provider network has those of

@@ -20,6 +20,7 @@ from pyovn.diagnostics.engine.explain.gateway_reports import yielding_gateways
 from pyovn.diagnostics.engine.explain.known import dead_backends
 from pyovn.diagnostics.engine.explain.near_misses import near_miss
 from pyovn.diagnostics.engine.explain.outdated import outdated_on_path
+from pyovn.diagnostics.engine.explain.packet_trace import Leg
 from pyovn.diagnostics.engine.explain.path import host_name
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.reach.values import INPORT, OUTPORT
@@ -59,7 +60,9 @@ def notes(question: Question) -> Iterator[str]:
                 f"{name} gets no DHCP reply, so its VM is assumed to have a static address; "
                 "`pyovn why VM dhcp` says why"
             )
-    yield from _outer_addresses(question)
+    if question.there and question.there.arrived:
+        yield from _assumed_machine(question, question.there)
+        yield from _unannounced_floating_ip(question, question.there)
     yield from _translations(question)
     yield from _empty_balancers(question)
     yield from near_miss(question)
@@ -73,59 +76,54 @@ def notes(question: Question) -> Iterator[str]:
         yield from yielding_gateways(question)
 
 
-def _outer_addresses(question: Question) -> Iterator[str]:
-    """Notes on a destination that may be a lost VIP or floating IP, and on a floating IP that no host announces."""
+def _assumed_machine(question: Question, there: Leg) -> Iterator[str]:
+    """A note on a destination outside that may be a lost VIP or floating IP."""
     network = question.network
-    there = question.there
-    goal = question.goal
-    if there is None or not there.arrived:
-        return
     address = there.destination
     exit_port = there.departed
-    if exit_port and exit_port.kind == "localnet" and not goal.port and address == there.seen_destination:
-        is_near = any(is_within(address, own.with_length) for _, own in network.routers(exit_port.datapath))
-        is_known = address in stated_machines(network) or address in map(
-            str, external_gateways(network, exit_port.datapath)
-        )
-        if (is_near or is_private(address)) and not is_known and not is_inside_address(network, goal):
-            yield f"no port, VIP or NAT rule has {address}, so it is assumed to be a machine outside"
-    if there.port.kind != "localnet":
+    if exit_port is None or exit_port.kind != "localnet" or question.goal.port or address != there.seen_destination:
         return
-    for rule in question.northbound.where(nb.NAT, "external_ip", address):
-        steps = (step for step in there.tables if step.datapath.uuid == there.port.datapath)
-        sides = (network.port_at(step.packet[OUTPORT]) for step in steps)
-        side = next((each for each in sides if each and each.kind in PAIRED), None)
-        if not side or rule.type != "dnat_and_snat":
-            continue
-        row = question.northbound.named(nb.LogicalSwitchPort, side.name)
-        if row and not SwitchPortOptions.nat_addresses(row.options) and not question.ipv6:
-            fact = f"{row.name} has no options:nat-addresses, so no gratuitous ARP announces {address}"
-            yield f"{fact}; after it has moved, machines outside keep its old MAC address until their entries expire"
+    is_near = any(is_within(address, own.with_length) for _, own in network.routers(exit_port.datapath))
+    gateways = map(str, external_gateways(network, exit_port.datapath))
+    is_known = address in stated_machines(network) or address in gateways
+    if (is_near or is_private(address)) and not is_known and not is_inside_address(network, question.goal):
+        yield f"no port, VIP or NAT rule has {address}, so it is assumed to be a machine outside"
+
+
+def _unannounced_floating_ip(question: Question, there: Leg) -> Iterator[str]:
+    """A note on a floating IP for which no host sends a gratuitous ARP."""
+    address = there.destination
+    if there.port.kind != "localnet" or question.ipv6:
+        return
+    if all(rule.type != "dnat_and_snat" for rule in question.northbound.where(nb.NAT, "external_ip", address)):
+        return
+    # The port by which the provider network's switch has passed the request to a router.
+    steps = [step for step in there.tables if step.datapath.uuid == there.port.datapath]
+    outports = [question.network.port_at(step.packet[OUTPORT]) for step in steps]
+    side = next((port for port in outports if port and port.kind in PAIRED), None)
+    row = question.northbound.named(nb.LogicalSwitchPort, side.name) if side else None
+    if row and not SwitchPortOptions.nat_addresses(row.options):
+        fact = f"{row.name} has no options:nat-addresses, so no gratuitous ARP announces {address}"
+        yield f"{fact}; after it has moved, machines outside keep its old MAC address until their entries expire"
 
 
 def _translations(question: Question) -> Iterator[str]:
     """A note on the NAT rule that has chosen the receiver of a request which does not arrive."""
     there = question.there
-    if (
-        there
-        and not there.arrived
-        and (rule := applied_rule(question, there, Stage.LR_IN_DNAT))
-        and rule.type != "snat"
-    ):
-        if is_within(there.seen_destination, rule.logical_ip) and not question.goal.port:
-            yield f"a {rule.type} rule has translated {rule.external_ip} to {rule.logical_ip}"
+    if there is None or there.arrived or question.goal.port:
+        return
+    rule = applied_rule(question, there, Stage.LR_IN_DNAT)
+    if rule and rule.type != "snat" and is_within(there.seen_destination, rule.logical_ip):
+        yield f"a {rule.type} rule has translated {rule.external_ip} to {rule.logical_ip}"
 
 
 def _empty_balancers(question: Question) -> Iterator[str]:
     """A note on the load balancers without VIPs, if no row has the destination of a request."""
     there = question.there
     goal = question.goal
-    if (
-        there is None
-        or goal.port
-        or is_on_internet(question.network, goal)
-        or is_inside_address(question.network, goal)
-    ):
+    if there is None or goal.port:
+        return
+    if is_on_internet(question.network, goal) or is_inside_address(question.network, goal):
         return
     if not there.is_refused and (not there.arrived or is_private(there.destination)):
         empty = sorted(row.name or row.uuid for row in question.northbound.where(nb.LoadBalancer) if not row.vips)
@@ -178,6 +176,7 @@ def machine_mtu(question: Question, default: int = ETHERNET_MTU) -> int:
 
 
 def _too_long(question: Question, path: str, device: str, mtu: int, added: int = 0) -> Iterator[str]:
+    """A note if the VMs' packets, with `added` bytes of encapsulation, exceed the MTU of a device."""
     if _machines(question) and 0 < mtu - added < machine_mtu(question):
         cloud = cloud_on_path(question)
         if cloud and not machine_mtu(question, default=0):

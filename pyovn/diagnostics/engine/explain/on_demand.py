@@ -3,6 +3,13 @@
 A query runs on the rows that are there. The engine has then recorded each row and each search that the query wanted, so
 these are fetched, and the query runs again. That repeats until it wants nothing new, which makes its result the same as
 with the whole databases.
+
+For example, a check asks whether the router port that a switch port names exists:
+
+    Round    The query reads                         Fetched afterwards
+    1        the switch port, which is not there     that row, by its UUID
+    2        the router ports called r1-web          the rows of Logical_Router_Port with that name
+    3        nothing new                             nothing, so the result of this round counts
 """
 
 from __future__ import annotations

@@ -9,6 +9,7 @@ from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.catalogue.hosts import runs_controller, title_of
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.engine.explain.question import Question
+from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.endpoints.lookup import End
 from pyovn.diagnostics.model.network.hosts import is_compiled
 from pyovn.diagnostics.model.network.liveness import (
@@ -42,6 +43,12 @@ def outdated_on_path(question: Question) -> Iterator[Fault]:
     if question.on_hosts:
         yield from outdated(question.network, lambda hosts: hosts & hosts_on_path(question))
         yield from _too_old(question.network, hosts_on_path(question))
+
+
+def outdated_at(question: Question, port: LogicalPort) -> Iterator[Fault]:
+    """The `outdated` evidence for a request that the host of a port answers by itself."""
+    if question.on_hosts:
+        yield from outdated(question.network, lambda hosts: hosts & {question.network.host_of(port)})
 
 
 def _too_old(network: ReadNetwork, hosts: Iterable[int]) -> Iterator[Fault]:

@@ -1,5 +1,11 @@
 """Compares an answer from the logical flows with connections through the hosts' real pipeline
 (`pyovn.diagnostics.engine.twin`).
+
+    The logical flows    The twin's connections    The answer
+    yes                  all work                  yes
+    yes or no            only some work            unknown
+    yes                  all fail                  no if the path has a feature that the engine lacks, or else unknown
+    no                   all work                  yes if it has such a feature, or else unknown
 """
 
 from __future__ import annotations
@@ -22,6 +28,14 @@ from pyovn.diagnostics.engine.twin.site import NoTwin
 from pyovn.diagnostics.model.network.addresses import text_of
 
 _PACKETS = ("the request", "the reply", "the sender's second packet", "the receiver's second packet")
+_SEVERAL_HOSTS_ANSWER = Fault(
+    "several hosts answer for the VIP with the router's MAC address, and physical switches use the last host to answer"
+)
+_ONLY_SOME_PASS = Fault(
+    "only some connections pass the hosts' pipeline, "
+    "depending on their order and on what physical switches have learned"
+)
+_DISAGREEMENT = Fault("the logical flows and the hosts' pipeline disagree")
 
 
 def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Fault]) -> Answer:
@@ -29,43 +43,38 @@ def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Fa
 
     The twin decides if the path has `features` that the engine does not model.
     """
+    question = attempts[0]
     if not answer.reached and (reason := _beyond_pipeline(attempts)):
         return replace(answer, pipeline=(f"not run, because {reason}",))
     try:
-        outcomes = connect(attempts[0].southbound.fetch, connection_of(attempts))
+        outcomes = connect(question.southbound.fetch, connection_of(attempts))
     except NoTwin as reason:
         return replace(judged(answer, features), pipeline=(f"not run, because {reason}",))
+
     worst = min(outcomes, key=lambda each: each.is_open)
-    lines = tuple(f"{name}: {_path(trace)}" for name, trace in zip(("request", "reply"), worst.traces))
+    lines = [f"{name}: {_path(trace)}" for name, trace in zip(("request", "reply"), worst.traces)]
     answer = replace(answer, pipeline=(*lines, "the connection works" if worst.is_open else _failure(worst)))
-    results = {each.is_open for each in outcomes}
-    if (
-        answer.reached
-        and results == {True}
-        and any(has_race(attempts[0].network, journey) for journey in attempts[0].journeys)
-    ):
-        sentence = (
-            "several hosts answer for the VIP with the router's MAC address, and physical switches use the last "
-            "host to answer"
-        )
-        return undecided_by(answer, Fault(sentence))
-    if not answer.certain or results == {answer.reached} or (True in results and not answer.always):
+    all_work = worst.is_open
+    some_work = any(each.is_open for each in outcomes)
+    if answer.reached and all_work and any(has_race(question.network, journey) for journey in question.journeys):
+        return undecided_by(answer, _SEVERAL_HOSTS_ANSWER)
+    agrees = all_work if answer.reached else not some_work
+    if not answer.certain or agrees or (some_work and not answer.always):
         return answer
-    on_path = (each.sentence for journey in attempts[0].journeys for each in unmodelled(attempts[0].network, journey))
+
+    on_path = [fault.sentence for journey in question.journeys for fault in unmodelled(question.network, journey)]
     notes = (*dict.fromkeys(on_path), f"according to the logical flows: {answer.sentence}", *answer.notes)
     answer = replace(answer, notes=notes, always=True)
-    if len(results) > 1:
-        sentence = (
-            "only some connections pass the hosts' pipeline, depending on their order and on what physical "
-            "switches have learned"
-        )
-        return undecided_by(answer, Fault(sentence))
+    if some_work and not all_work:
+        return undecided_by(answer, _ONLY_SOME_PASS)
     if not features:
-        return undecided_by(answer, Fault("the logical flows and the hosts' pipeline disagree"))
+        return undecided_by(answer, _DISAGREEMENT)
+
+    # The engine's path is wrong, so only that of the twin is shown.
     answer = replace(answer, way=(), back=(), depends=(), tunnels=(), uplinks=())
-    if worst.is_open:
+    if all_work:
         return judged(answer, [Fault(f"{answer.source} reaches {answer.destination}", fate=Fate.ARRIVES)])
-    return with_safe_fix(attempts[0], judged(answer, [_loss(attempts[0], worst, features)]))
+    return with_safe_fix(question, judged(answer, [_loss(question, worst, features)]))
 
 
 def _loss(question: Question, outcome: Outcome, features: Sequence[Fault]) -> Fault:

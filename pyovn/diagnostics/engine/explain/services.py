@@ -1,4 +1,11 @@
-"""Answers whether a VM gets an address, DNS answers and metadata: `pyovn why VM dhcp`, `dns` and `metadata`."""
+"""Answers whether a VM gets an address, DNS answers and metadata: `pyovn why VM dhcp`, `dns` and `metadata`.
+
+    dhcp        The port needs complete options for its subnet, and no ACL may drop the request or OVN's offer.
+    dns         OVN has a record for the name, or the VM reaches one of the servers that DHCP names (`dns.py`).
+    metadata    DHCP gives the VM a route to a port of type localport, and the VM reaches that by HTTP.
+
+A fault of the VM's own port, such as a missing host, comes before all of these.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +23,7 @@ from pyovn.diagnostics.engine.explain.causes.owners import cloud_on_path, with_s
 from pyovn.diagnostics.engine.explain.causes.permissions import AttachedAcl, acl_above, acl_behind, refused_address
 from pyovn.diagnostics.engine.explain.dhcp import DHCP_REQUESTS
 from pyovn.diagnostics.engine.explain.dns import Lookup, answer_of, checked_name, lookups
-from pyovn.diagnostics.engine.explain.outdated import outdated
+from pyovn.diagnostics.engine.explain.outdated import outdated_at
 from pyovn.diagnostics.engine.explain.packet_trace import tables_passed
 from pyovn.diagnostics.engine.explain.path import host_name
 from pyovn.diagnostics.engine.explain.question import PacketKind, Question
@@ -88,28 +95,29 @@ def _dhcp(question: Question, port: LogicalPort) -> Answer:
     failures = []
     for ipv6 in (False, True):
         addresses = [each for each in ips_of(port) if (":" in each) == ipv6 and each in question.start.addresses]
-        if addresses:
-            if ipv6 and _advertises_prefix(question, port):
-                gains.append("an IPv6 prefix by router advertisements")
-            elif isinstance(lease := _lease(question, port, addresses), Fault):
-                failures.append(lease)
-            else:
-                gains.append(f"{lease} by DHCPv6" if ipv6 else f"{lease} by DHCP")
-    sentence = f"{question.start.name} gets {' and '.join(gains)}"
+        if not addresses:
+            continue
+        if ipv6 and _advertises_prefix(question, port):
+            gains.append("an IPv6 prefix by router advertisements")
+        elif isinstance(lease := _lease(question, port, addresses), Fault):
+            failures.append(lease)
+        else:
+            gains.append(f"{lease} by DHCPv6" if ipv6 else f"{lease} by DHCP")
+
+    success = f"{question.start.name} gets {' and '.join(gains)}"
     if gains and not failures:
-        late = (
-            tuple(outdated(question.network, lambda hosts: hosts & {question.network.host_of(port)}))
-            if question.on_hosts
-            else ()
-        )
-        return judged(Answer(question.start.name, "dhcp", "dhcp", sentence, _way(question, port)), late)
-    row = Row("Logical_Switch_Port", port.name, "addresses")
-    is_certain = not _may_have_other_server(question, port)
-    first, *others = failures or [
-        Fault(f"the port of {called(port)} has no IP address that OVN could offer", row, fate=lost_if(is_certain))
-    ]
-    found = _refusal(question, port, "dhcp", first)
-    return replace(found, notes=(*found.notes, *(each.sentence for each in others), *([sentence] if gains else [])))
+        answer = Answer(question.start.name, "dhcp", "dhcp", success, _way(question, port))
+        return judged(answer, outdated_at(question, port))
+    if not failures:
+        row = Row("Logical_Switch_Port", port.name, "addresses")
+        fate = lost_if(not _may_have_other_server(question, port))
+        failures.append(Fault(f"the port of {called(port)} has no IP address that OVN could offer", row, fate=fate))
+
+    answer = _refusal(question, port, "dhcp", failures[0])
+    notes = [*answer.notes, *(fault.sentence for fault in failures[1:])]
+    if gains:
+        notes.append(success)
+    return replace(answer, notes=tuple(notes))
 
 
 def _advertises_prefix(question: Question, port: LogicalPort) -> bool:
@@ -302,40 +310,45 @@ def metadata_request(question: Question) -> Question:
 
 def _metadata(question: Question, port: LogicalPort) -> Answer:
     """The service is behind a port of type localport, to which DHCP gives the VM a route."""
-    network = question.network
-    has_ipv4 = bool(question.start.family(ipv6=False))
-    lease = _options(question, port, ipv6=False)
-    servers = network.ports(port.datapath, "localport")
-    hop = dict(routing_tables(lease.options)[0]).get(f"{_METADATA}/32") if lease else None
-    server = next((each for each in servers if {hop, _METADATA} & set(ips_of(each)) or not has_ipv4), None)
-    if server is None:
-        missing = (
-            f"DHCP gives {called(port)} no route to {_METADATA} through"
-            if servers
-            else f"the switch of {called(port)} lacks"
-        )
-        cause = Fault(
-            f"{missing} a metadata port, of type localport",
-            fate=lost_if(hop is None and not network.localnets(port.datapath)),
-        )
-        return _refusal(question, port, "metadata", cause)
+    server = _metadata_port(question, port)
+    if isinstance(server, Fault):
+        return _refusal(question, port, "metadata", server)
     if fault := next(port_faults(question, server), None):
         return _refusal(question, port, "metadata", fault)
-    lost6 = None
+
+    loss_by_ipv6 = None
     if question.start.family(ipv6=True):
-        lost6 = next(
-            _losses(question, port, PortAddress(_METADATA6, True, -1, mac_in(server.addresses)), _HTTP, server), None
-        )
-    if has_ipv4:
-        found = decide(metadata_request(question))
-        found = replace(found, notes=(*found.notes, f"by IPv6: {lost6.sentence}")) if lost6 and found.reached else found
-    elif lost6:
-        return _refusal(question, port, "metadata", lost6)
+        target = PortAddress(_METADATA6, True, -1, mac_in(server.addresses))
+        loss_by_ipv6 = next(_losses(question, port, target, _HTTP, server), None)
+    if question.start.family(ipv6=False):
+        answer = decide(metadata_request(question))
+        if loss_by_ipv6 and answer.reached:
+            answer = replace(answer, notes=(*answer.notes, f"by IPv6: {loss_by_ipv6.sentence}"))
+    elif loss_by_ipv6:
+        return _refusal(question, port, "metadata", loss_by_ipv6)
     else:
-        found = Answer(
-            question.start.name, "metadata", str(_HTTP), f"{called(port)} reaches fe80::a9fe:a9fe", _way(question, port)
-        )
-    if found.reached and question.on_hosts and not is_plugged_here(question, port):
-        note = f"only {found.way[0].host} shows whether the metadata port has an interface; ask there"
-        return judged(found, [Fault(note, fate=Fate.AT_RISK)])
-    return found
+        sentence = f"{called(port)} reaches fe80::a9fe:a9fe"
+        answer = Answer(question.start.name, "metadata", str(_HTTP), sentence, _way(question, port))
+
+    if answer.reached and question.on_hosts and not is_plugged_here(question, port):
+        note = f"only {answer.way[0].host} shows whether the metadata port has an interface; ask there"
+        return judged(answer, [Fault(note, fate=Fate.AT_RISK)])
+    return answer
+
+
+def _metadata_port(question: Question, port: LogicalPort) -> LogicalPort | Fault:
+    """The port to which a VM sends its requests for metadata, or the reason why it has none."""
+    lease = _options(question, port, ipv6=False)
+    routes = dict(routing_tables(lease.options)[0]) if lease else {}
+    next_hop = routes.get(f"{_METADATA}/32")
+    localports = question.network.ports(port.datapath, "localport")
+    for localport in localports:
+        # By IPv6, the service has a link-local address, which needs no route.
+        if {next_hop, _METADATA} & set(ips_of(localport)) or not question.start.family(ipv6=False):
+            return localport
+
+    if localports:
+        sentence = f"DHCP gives {called(port)} no route to {_METADATA} through a metadata port, of type localport"
+    else:
+        sentence = f"the switch of {called(port)} lacks a metadata port, of type localport"
+    return Fault(sentence, fate=lost_if(next_hop is None and not question.network.localnets(port.datapath)))

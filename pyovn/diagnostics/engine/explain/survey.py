@@ -1,18 +1,30 @@
 """Computes the traffic between two groups of endpoints.
 
-All senders of one switch are followed together, to all targets at once.
+Each endpoint has a number, so that a `Box` can stand for the packets from many senders to many targets. For example,
+`survey` from the switches web and app to the switch db gives:
+
+    Reachability, from web to db        one for each switch with senders
+        Passage, by IPv4                all senders of web, each with its first IPv4 address, to all of db at once
+        Passage, by IPv6
+    Reachability, from app to db
+        Passage, by IPv4
+        Passage, by IPv4                the senders that have a second address, with that one
+
+A `Passage` follows its packets through the logical flows. A `Reachability` joins the results: `asked` has all packets
+of the question, `arrives` those that get to their target, and `answered` those whose reply returns.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from functools import cached_property
-from itertools import product
+from itertools import chain, product
 from typing import NamedTuple
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.example import Example
 from pyovn.diagnostics.engine.explain.question import PacketKind
+from pyovn.diagnostics.engine.reach.packets import PacketSet
 from pyovn.diagnostics.engine.reach.parties import Party, PartyMember, member_of
 from pyovn.diagnostics.engine.reach.passage import Passage
 from pyovn.diagnostics.engine.reach.space import (
@@ -83,6 +95,15 @@ class Landing(NamedTuple):
     port: int
 
 
+class _Way(NamedTuple):
+    """Senders whose packets for some targets enter OVN in the same way."""
+
+    senders: EndSet
+    entry: LogicalPort | None
+    """The port by which they enter; None if each sender uses its own."""
+    targets: EndSet
+
+
 class Reachability:
     """The traffic from some endpoints to others, between any of their addresses. Its packet sets may overlap."""
 
@@ -90,20 +111,19 @@ class Reachability:
         self._network = network
         self.senders = _numbered(network, senders)
         self.targets = _numbered(network, targets)
-        own = _between(network, _within_one_vm(network, senders, targets))
-        self.asked = subtract(
-            [(_elements(network, senders), _elements(network, targets), *box[PROTOCOL:]) for box in terms.traffic], own
-        )
+        # The packets from a VM to another address of its own do not leave it.
+        to_itself = _between(network, _within_one_vm(network, senders, targets))
+        pairs = _bit_set(network, senders), _bit_set(network, targets)
+        self.asked = subtract([(*pairs, *box[PROTOCOL:]) for box in terms.traffic], to_itself)
         self.passages = list(_passages(network, senders, targets, terms))
-        self.at_risk = _real([box for each in self.passages for box in each.at_risk])
+        self.at_risk = _between_others([box for each in self.passages for box in each.at_risk])
         if terms.by_aliases and (others := _aliases(network, targets)):
             self.targets = self.targets | _numbered(network, others)
             self.passages += _passages(network, senders, others, terms)
-            own += _between(
-                network, ((end, alias) for end in senders for alias in aliases(network, end) if alias in others)
-            )
-        self.arrives = _real(subtract([box for each in self.passages for box in each.arrives], own))
-        self.answered = _real(subtract([box for each in self.passages for box in each.answered], own))
+            for end in senders:
+                to_itself += _between(network, [(end, alias) for alias in aliases(network, end) if alias in others])
+        self.arrives = _between_others(subtract([box for each in self.passages for box in each.arrives], to_itself))
+        self.answered = _between_others(subtract([box for each in self.passages for box in each.answered], to_itself))
 
     @cached_property
     def reliable(self) -> list[Box]:
@@ -112,7 +132,7 @@ class Reachability:
 
     @cached_property
     def _unreliable(self) -> list[Box]:
-        return _real(subtract(self.asked, self.reliable))
+        return _between_others(subtract(self.asked, self.reliable))
 
     @property
     def missing(self) -> list[Box]:
@@ -140,16 +160,15 @@ class Reachability:
     @cached_property
     def one_way(self) -> list[Box]:
         """The packets that arrive but get no reply."""
-        return _real(subtract(self.arrives, self.answered))
+        return _between_others(subtract(self.arrives, self.answered))
 
     def only_by(self, *, ipv6: bool) -> list[Box]:
         """The packets that succeed in this address family and fail in the other."""
-        own, others = (
-            [each for each in self.passages if each.context.sender.ipv6 == family] for family in (ipv6, not ipv6)
-        )
+        own = [each for each in self.passages if each.context.sender.ipv6 == ipv6]
+        others = [each for each in self.passages if each.context.sender.ipv6 != ipv6]
         tried = {(each.context.sender.everybody, each.context.receiver.everybody) for each in others}
         boxes = [box for each in own for box in each.answered] if tried else []
-        return _real(subtract(intersect(boxes, tried), (box for each in others for box in each.answered)))
+        return _between_others(subtract(intersect(boxes, tried), (box for each in others for box in each.answered)))
 
     def facts(self) -> Iterator[UsedFact]:
         """The facts about the outside that the requests and their replies use."""
@@ -176,17 +195,10 @@ class Reachability:
         """The ports that receive the traffic for targets without a port of their own, such as VIPs, each with its
         packets. Traffic that leaves OVN untranslated is omitted.
         """
-        for context, each in (
-            (passage.context, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply
-        ):
-            outport = each.fields[OUTPORT]
-            address = each.destination
-            port = each.fields[slot.TP_DST]
-            there = context.network.port_at(outport)
-            for target, boxes in cases(context.receiver.ip, divide(each.boxes, TARGET, context.receiver.portless)[0]):
-                text = text_of(address, ipv6=each.ipv6) if isinstance(address, int) and address != target else ""
-                if there is not None and (text or there.kind not in OUTWARD):
-                    yield Landing(there.name, text, port if isinstance(port, int) and text else 0), as_traffic(boxes)
+        for passage in self.passages:
+            for arrival in passage.arrivals:
+                if not arrival.is_echo_reply:
+                    yield from _landings(passage.context, arrival)
 
     def witness(self, sender: int, target: int, probe: PacketKind) -> Example | None:
         """An example packet that arrives: both endpoints with only its addresses, and its microflow for `ovn-trace` and
@@ -220,9 +232,9 @@ class Reachability:
         """The sender and the target, each reduced to the one address that it uses in `passage`."""
         source = passage.context.sender.members[sender].address
         destination = passage.context.receiver.members[target].address
-        return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(
-            addresses=(str(destination),)
-        )
+        start = self.senders[sender]._replace(addresses=(str(source),))
+        goal = self.targets[target]._replace(addresses=(str(destination),))
+        return start, goal
 
 
 def _between(network: ReadNetwork, pairs: Iterable[tuple[End, End]]) -> list[Box]:
@@ -235,12 +247,26 @@ def _between(network: ReadNetwork, pairs: Iterable[tuple[End, End]]) -> list[Box
 
 def _within_one_vm(network: ReadNetwork, senders: EndSet, targets: EndSet) -> Iterator[tuple[End, End]]:
     """The pairs of a virtual port and the VM that holds its address, in both directions."""
-    yield from (
-        (one, other) for one in _on_other_ports(network, senders) for other in targets if is_one_vm(network, one, other)
-    )
-    yield from (
-        (one, other) for other in _on_other_ports(network, targets) for one in senders if is_one_vm(network, one, other)
-    )
+    from_virtual = product(_on_other_ports(network, senders), targets)
+    to_virtual = ((sender, target) for target, sender in product(_on_other_ports(network, targets), senders))
+    for sender, target in chain(from_virtual, to_virtual):
+        if is_one_vm(network, sender, target):
+            yield sender, target
+
+
+def _landings(context: WalkContext, arrival: PacketSet) -> Iterator[tuple[Landing, list[Box]]]:
+    port = context.network.port_at(arrival.fields[OUTPORT])
+    if port is None:
+        return
+    destination = arrival.destination
+    l4_port = arrival.fields[slot.TP_DST]
+    for_addresses, _ = divide(arrival.boxes, TARGET, context.receiver.portless)
+    for asked_address, boxes in cases(context.receiver.ip, for_addresses):
+        if isinstance(destination, int) and destination != asked_address:
+            translated = text_of(destination, ipv6=arrival.ipv6)
+            yield Landing(port.name, translated, l4_port if isinstance(l4_port, int) else 0), as_traffic(boxes)
+        elif port.kind not in OUTWARD:
+            yield Landing(port.name, "", 0), as_traffic(boxes)
 
 
 @remembered
@@ -249,7 +275,7 @@ def _on_other_ports(network: ReadNetwork, ends: EndSet) -> list[End]:
     return [end for end in ends if end.port and end.port.name != end.key]
 
 
-def _real(boxes: list[Box]) -> list[Box]:
+def _between_others(boxes: list[Box]) -> list[Box]:
     return to_others(tidy(boxes))
 
 
@@ -275,7 +301,7 @@ def _numbered(network: ReadNetwork, ends: EndSet) -> dict[int, End]:
 
 
 @remembered
-def _elements(network: ReadNetwork, ends: EndSet) -> int:
+def _bit_set(network: ReadNetwork, ends: EndSet) -> int:
     return sum(1 << number for number in _numbered(network, ends))
 
 
@@ -285,52 +311,53 @@ def _aliases(network: ReadNetwork, ends: EndSet) -> EndSet:
 
 
 def _passages(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[Passage]:
-    """Follow the traffic from each sender address to each target address.
-
-    External senders use the nearest entry port.
-    """
+    """Follow the traffic from each sender address to each target address."""
+    is_external = any(end.port is None for end in senders)
     ways = (
-        _by_entry(network, senders, targets, terms)
-        if any(end.port is None for end in senders)
-        else _of_vms(network, senders, targets)
+        _ways_from_outside(network, senders, targets, terms) if is_external else _ways_of_vms(network, senders, targets)
     )
-    for (some, entry, ends), ipv6 in product(ways, terms.families):
-        for sender in _parties(network, some, SENDER, ipv6, entry):
-            for target in _parties(network, ends, TARGET, ipv6, None):
-                yield _passage(network, sender, target, terms._replace(by_aliases=False, families=()))
+    # These two terms no longer matter, and would only keep equal passages from being reused.
+    common_terms = terms._replace(by_aliases=False, families=())
+    for way, ipv6 in product(ways, terms.families):
+        for sender in _parties(network, way.senders, SENDER, ipv6, way.entry):
+            for target in _parties(network, way.targets, TARGET, ipv6, None):
+                yield _passage(network, sender, target, common_terms)
 
 
-def _of_vms(
-    network: ReadNetwork, senders: EndSet, targets: EndSet
-) -> Iterator[tuple[EndSet, LogicalPort | None, EndSet]]:
-    """Like `_by_entry`, for senders with ports. They use these ports, except for nodes that send to services."""
+def _ways_of_vms(network: ReadNetwork, senders: EndSet, targets: EndSet) -> Iterator[_Way]:
+    """Each VM uses its own port. But a node of ovn-kubernetes sends to services through its gateway bridge."""
     nodes = {end: node for end in senders if (node := node_of(network, end.key))}
-    yield senders.difference(nodes), None, targets
+    yield _Way(senders.difference(nodes), None, targets)
     for end, node in nodes.items():
         services = frozenset(target for target in targets if bridged_sender(network, end, target))
-        yield frozenset([end]), None, targets - services
-        yield frozenset([end._replace(port=None, addresses=node.masquerade())]), node.localnet, services
+        masqueraded = end._replace(port=None, addresses=node.masquerade())
+        yield _Way(frozenset([end]), None, targets - services)
+        yield _Way(frozenset([masqueraded]), node.localnet, services)
 
 
-def _by_entry(
-    network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms
-) -> Iterator[tuple[EndSet, LogicalPort, EndSet]]:
-    """The external senders that enter by the same port, with that port and the targets for which they use it."""
-    alike: dict[tuple[object, ...], list[End]] = {}
+def _ways_from_outside(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[_Way]:
+    """A sender outside uses the port that is nearest to its target."""
+    # Senders at the same place choose the same ports, so only the first of them is asked.
+    by_place: dict[tuple[object, ...], list[End]] = {}
     for sender in sorted(senders, key=lambda end: end.key):
-        places = (
+        place = (
+            is_on_internet(network, sender),
+            uplinks_of(network, sender),
             *stated_ports(network, sender),
             *beside_stated_router(network, sender),
             *ports_toward_zone(network, sender),
             *exits_toward(network, sender),
         )
-        alike.setdefault((is_on_internet(network, sender), uplinks_of(network, sender), *places), []).append(sender)
-    for some in alike.values():
-        behind: dict[LogicalPort, list[End]] = {}
-        for entries, end in (ways_in(network, some[0], end, is_translated=not terms.by_aliases) for end in targets):
+        by_place.setdefault(place, []).append(sender)
+
+    for neighbors in by_place.values():
+        targets_by_entry: dict[LogicalPort, list[End]] = {}
+        for target in targets:
+            entries, seen_target = ways_in(network, neighbors[0], target, is_translated=not terms.by_aliases)
             for entry in entries:
-                behind.setdefault(entry, []).append(end)
-        yield from ((frozenset(some), entry, frozenset(ends)) for entry, ends in behind.items())
+                targets_by_entry.setdefault(entry, []).append(seen_target)
+        for entry, ends in targets_by_entry.items():
+            yield _Way(frozenset(neighbors), entry, frozenset(ends))
 
 
 @remembered

@@ -2,6 +2,9 @@
 
 Unlike a probe, it has no mark. It is known by the addresses and ports that its predicted path has, before and after
 each NAT. Other VMs can share the addresses after a NAT, so a packet is followed through the host by its `fingerprint`.
+
+For example, for `--capture vm1 10.0.9.9 tcp/80`, with SNAT to 172.16.0.10 and a VIP whose backend is 10.0.2.2:8080, a
+request is any TCP segment from 10.0.1.2 or 172.16.0.10, to 10.0.9.9 or 10.0.2.2, and to port 80 or 8080.
 """
 
 from __future__ import annotations
@@ -60,8 +63,8 @@ class Conversation(Probe):
         if self.senders and sender not in self.senders:
             return False
         if self.protocol == ICMP:
-            return packet.number(0, 1) == _ECHO_TYPES[packet.ipv6][is_reply]
-        return packet.number(0 if is_reply else 2) in self.services
+            return packet.icmp_type == _ECHO_TYPES[packet.ipv6][is_reply]
+        return (packet.source_port if is_reply else packet.destination_port) in self.services
 
     def reply_in(self, packet: Headers) -> Reply | None:
         """The ICMP error about one of the requests."""
@@ -74,10 +77,12 @@ class Conversation(Probe):
         return [*(each for offset in _IP_OFFSETS for each in self._ip_patterns(offset)), *self._neighbor_patterns()]
 
     def _ip_patterns(self, start: int) -> Iterator[Pattern]:
+        """The patterns for a request, a reply and an ICMP error whose IP header is at an offset."""
         ipv6 = self.source.ipv6
-        source, destination, body = (
-            (start + 22, start + 38, start + 40) if ipv6 else (start + 14, start + 18, start + 20)
-        )
+        # A field has two bytes, so only the end of each address is compared.
+        source = start + (22 if ipv6 else 14)
+        destination = start + (38 if ipv6 else 18)
+        body = start + self.ip_header
         senders = _endings(self.senders)
         targets = _endings(self.targets)
         if self.protocol == ICMP:
@@ -85,7 +90,8 @@ class Conversation(Probe):
         else:
             request, reply = Field(body + 2, self.services), Field(body, self.services)
         error = Field(body, frozenset(kind << 8 | code for kind, code in _ERROR_CODES[ipv6]))
-        quoted_target = Field(destination + body + 8 - start, targets)
+        # An ICMP error has a header of 8 bytes, and then the request's IP header.
+        quoted_target = Field(body + 8 + destination - start, targets)
 
         for fields in (
             (Field(source, senders), Field(destination, targets), request),
@@ -95,6 +101,7 @@ class Conversation(Probe):
             yield tuple(field for field in fields if field.values)
 
     def _neighbor_patterns(self) -> Iterator[Pattern]:
+        """The patterns for ARP and ND that have one of the addresses as their sender, destination or target."""
         endings = _endings({self.source.ip, self.target.ip, *self.targets})
         for start in _IP_OFFSETS[:2]:
             if self.source.ipv6:
@@ -156,9 +163,11 @@ def can_be_watched(protocol: int) -> bool:
 def fingerprint(request: Headers) -> tuple[int, ...]:
     """The fields of a request that no NAT changes, and that differ between most packets."""
     if request.protocol == ICMP:
+        # The sequence number, the beginning of the payload, and the size.
         return request.number(6), request.number(8, 8), request.size
     if request.protocol == TCP:
-        return (request.number(4, 4),)
+        return (request.tcp_sequence,)
+    # For UDP, the length and the beginning of the payload.
     return request.number(4), request.number(8, 4)
 
 
@@ -166,4 +175,4 @@ def client_port(packet: Headers, *, is_reply: bool) -> int:
     """The sender's port, or the identifier of a ping."""
     if packet.protocol == ICMP:
         return packet.number(4)
-    return packet.number(2 if is_reply else 0)
+    return packet.destination_port if is_reply else packet.source_port

@@ -38,6 +38,43 @@ class Headers(NamedTuple):
         """The length of an IP header without options."""
         return 40 if self.ipv6 else 20
 
+    @property
+    def source_port(self) -> int:
+        return self.number(0)
+
+    @property
+    def destination_port(self) -> int:
+        return self.number(2)
+
+    @property
+    def icmp_type(self) -> int:
+        return self.number(0, 1)
+
+    @property
+    def icmp_code(self) -> int:
+        return self.number(1, 1)
+
+    @property
+    def neighbor_target(self) -> int:
+        """The address that a neighbor solicitation or advertisement is about."""
+        return self.number(8, 16)
+
+    @property
+    def tcp_sequence(self) -> int:
+        return self.number(4, 4)
+
+    @property
+    def tcp_acknowledgment(self) -> int:
+        return self.number(8, 4)
+
+    @property
+    def tcp_header_bytes(self) -> int:
+        return (self.number(12, 1) >> 4) * 4
+
+    @property
+    def tcp_flags(self) -> int:
+        return self.number(13, 1)
+
     def number(self, offset: int, length: int = 2) -> int:
         """A field of the body; -1 if it is cut off."""
         field = self.body[offset : offset + length]
@@ -95,7 +132,7 @@ def _ipv6(data: bytes) -> Headers | None:
 
 def tunneled(outer: Headers) -> Headers | None:
     """The packet inside a Geneve or VXLAN datagram."""
-    port = outer.number(2)
+    port = outer.destination_port
     if outer.protocol != UDP or port not in (GENEVE_PORT, VXLAN_PORT) or len(outer.body) < 16:
         return None
     options = (outer.body[8] & 0x3F) * 4 if port == GENEVE_PORT else 0

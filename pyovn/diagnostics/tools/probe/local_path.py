@@ -1,4 +1,13 @@
-"""One host's part of a probe's predicted path: the devices to watch, and the tunnels and neighbors that it needs."""
+"""One host's part of a probe's predicted path: the devices to watch, and the tunnels and neighbors that it needs.
+
+For example, vm1 on n1 sends to the internet through a gateway on n2. On n2, the path has the tunnel from n1, and the
+uplink eth1. A *sighting* is a captured packet with its device, and each one is an entry or a departure:
+
+    The request comes out of the tunnel    an *entry* into the switch, and also an *arrival* from another machine
+    The request leaves by eth1             a *departure* from the switch
+
+So a request with an entry but without a departure was lost in this host's switch.
+"""
 
 from __future__ import annotations
 
@@ -54,9 +63,9 @@ class LocalPath:
 
     def _add(self, attempt: Question) -> None:
         for leg in attempt.legs:
-            for pair in tunnels(attempt, leg):
-                other = sum(pair) - self._here
-                if self._here in pair and other not in self._tunnels:
+            for near, far in tunnels(attempt, leg):
+                other = far if near == self._here else near
+                if self._here in (near, far) and other not in self._tunnels:
                     self._tunnels[other] = self.host.tunnel_to(self._network.host_number.names[other])
         switches = {step.datapath.uuid for leg in attempt.legs for step in leg.tables} | {self.plan.sender.datapath}
         for switch in sorted(switches - self._uplinks.keys()):
@@ -93,8 +102,7 @@ class LocalPath:
 
     def hosts(self) -> list[int]:
         """The numbers of the hosts that the request or the reply passes."""
-        legs = (leg for attempt in self.plan.attempts for leg in attempt.legs)
-        return list(dict.fromkeys(step.host for leg in legs for step in leg.tables if step.host > NO_HOST))
+        return list(dict.fromkeys(step.host for step in self.plan.steps if step.host > NO_HOST))
 
     @property
     def is_on_path(self) -> bool:
@@ -247,13 +255,14 @@ class LocalPath:
                 is_lookup = action_uses(step.actions).calls("get_arp", "get_nd")
                 port = self._network.port_at(step.packet[OUTPORT]) if is_lookup and step.host == self._here else None
                 address = PortAddress(step.next_hop(ipv6=attempt.ipv6), attempt.ipv6, -1)
-                if (
-                    port
-                    and self._static_mac(port, address) is None
-                    and self.host.learned_mac(port.name, str(address)) is None
-                ):
+                if port and not self._has_mac_binding(port, address):
                     return UnlearnedHop(port, address, host_name(attempt, steps[-1].host))
         return None
+
+    def _has_mac_binding(self, router_port: LogicalPort, neighbor: PortAddress) -> bool:
+        if self._static_mac(router_port, neighbor) is not None:
+            return True
+        return self.host.learned_mac(router_port.name, str(neighbor)) is not None
 
     def _static_mac(self, router_port: LogicalPort, neighbor: PortAddress) -> int | None:
         for row in self._network.southbound.where(sb.StaticMACBinding, "logical_port", router_port.name):

@@ -137,8 +137,8 @@ def icmp_error_in(packet: Headers) -> Reply | None:
     """The ICMP error that a packet is, whichever packet it quotes."""
     if packet.protocol != ICMP:
         return None
-    kind = packet.number(0, 1)
-    code = packet.number(1, 1)
+    kind = packet.icmp_type
+    code = packet.icmp_code
     sender = text_of(packet.source, ipv6=packet.ipv6)
     is_too_big = kind == icmp6.TOO_BIG if packet.ipv6 else (kind, code) == (icmp4.UNREACHABLE, 4)
     if is_too_big:
@@ -195,7 +195,7 @@ class Ping(Probe):
         return self._ip_frame(ICMP, icmp4.build(icmp4.Icmp4(icmp4.ECHO_REQUEST, 0, numbers, payload)))
 
     def _is_echo(self, packet: Headers, kind: int) -> bool:
-        if packet.protocol != ICMP or packet.number(0, 1) != kind:
+        if packet.protocol != ICMP or packet.icmp_type != kind:
             return False
         return packet.number(6) == self.mark and packet.body[8:].startswith(self._start)
 
@@ -248,24 +248,27 @@ class Syn(Probe):
         return self._ip_frame(TCP, tcp.build(segment, self.source.ip, self.target.ip))
 
     def is_request(self, packet: Headers) -> bool:
-        return packet.protocol == TCP and packet.number(4, 4) == self._sequence and packet.number(13, 1) == tcp.SYN
+        return packet.protocol == TCP and packet.tcp_sequence == self._sequence and packet.tcp_flags == tcp.SYN
 
     def is_reply(self, packet: Headers) -> bool:
-        if packet.protocol != TCP or not packet.number(13, 1) & (tcp.SYN | tcp.RST):
+        if packet.protocol != TCP or not packet.tcp_flags & (tcp.SYN | tcp.RST):
             return False
-        return packet.number(8, 4) in (self._sequence + 1, self._sequence + 1 + self._padding)
+        return packet.tcp_acknowledgment in (self._sequence + 1, self._sequence + 1 + self._padding)
 
     def reply_in(self, packet: Headers) -> Reply | None:
-        if not self._is_from_target(packet) or (packet.number(0), packet.number(2)) != (self.service, self.port):
+        if not self._is_from_target(packet) or (packet.source_port, packet.destination_port) != (
+            self.service,
+            self.port,
+        ):
             return self._error_in(packet, TCP, 0)
-        if packet.number(13, 1) & tcp.RST:
+        if packet.tcp_flags & tcp.RST:
             return Reply(ReplyKind.RESET, "a reset")
         return Reply(ReplyKind.ANSWER, "a SYN-ACK", mtu_in(packet))
 
 
 def mtu_in(syn: Headers) -> int:
     """The size of the largest packets that the sender of a SYN or SYN-ACK accepts; 0 if it does not say."""
-    mss = _mss_in(syn.body[20 : (syn.number(12, 1) >> 4) * 4])
+    mss = _mss_in(syn.body[20 : syn.tcp_header_bytes])
     return mss and mss + (60 if syn.ipv6 else 40)
 
 
@@ -315,7 +318,7 @@ class DnsQuery(Probe):
         return self._is_message(packet, is_response=True)
 
     def reply_in(self, packet: Headers) -> Reply | None:
-        if not self._is_from_target(packet) or (packet.number(0), packet.number(2)) != (dns.PORT, self.port):
+        if not self._is_from_target(packet) or (packet.source_port, packet.destination_port) != (dns.PORT, self.port):
             return self._error_in(packet, UDP, 0)
         if code := packet.number(10) & 15:
             error = _DNS_ERRORS.get(code, f"the error {code}")
@@ -440,8 +443,8 @@ class NeighborQuery(Probe):
         return (
             packet.ipv6
             and packet.protocol == ICMP
-            and packet.number(0, 1) == kind
-            and packet.number(8, 16) == self.target.ip
+            and packet.icmp_type == kind
+            and packet.neighbor_target == self.target.ip
         )
 
     def is_request(self, packet: Headers) -> bool:

@@ -5,7 +5,7 @@ It refuses every question for which a probe would not be safe.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 from zlib import crc32
 
@@ -14,6 +14,7 @@ from pyovn.core.number import whole_number
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.answer import with_entry
 from pyovn.diagnostics.engine.explain.dhcp import DHCP_REQUESTS
+from pyovn.diagnostics.engine.explain.packet_trace import TraceStep
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.explain.traces import trace_paths, traced
 from pyovn.diagnostics.engine.reach.parties import member_of
@@ -57,6 +58,13 @@ class Plan(NamedTuple):
         return self.attempts[0]
 
     @property
+    def steps(self) -> Iterator[TraceStep]:
+        """The steps of all requests and replies."""
+        for attempt in self.attempts:
+            for leg in attempt.legs:
+                yield from leg.tables
+
+    @property
     def offered_mtu(self) -> int:
         """The MTU that DHCP gives to the receiver; 0 if that is not known."""
         receivers = (each.there.departed for each in self.attempts if each.there and each.there.departed)
@@ -68,8 +76,7 @@ class Plan(NamedTuple):
     @property
     def has_gateway_mtu(self) -> bool:
         """Whether a router of the path checks the size of packets."""
-        steps = (step for attempt in self.attempts for leg in attempt.legs for step in leg.tables)
-        return any(action_uses(step.actions).calls("check_pkt_larger") for step in steps)
+        return any(action_uses(step.actions).calls("check_pkt_larger") for step in self.steps)
 
     @property
     def contested_address(self) -> Fault | None:

@@ -1,4 +1,13 @@
-"""The probes of `pyovn why` on the sender's host: the question's own packet, and then one of the VM's full size."""
+"""The probes of `pyovn why` on the sender's host.
+
+`Sender.run` acts as the VM would, and stops at the first step that fails:
+
+1. Ask for the MAC address of the next hop.
+2. Send the question's own packet. If it is lost, `locating.py` finds the hop.
+3. If the traffic has several backends or routes, send it from further source ports.
+4. Send a packet of the VM's full size, and test that large replies return too.
+5. Check that the guest itself has the addresses that the probe has used (`sender_check.py`).
+"""
 
 from __future__ import annotations
 
@@ -63,11 +72,9 @@ class Sender:
         if self._size > self._vm.mtu:
             self._session.steps.append(f"nothing was sent, because the VM has the MTU {self._vm.mtu}")
             sentence = f"{self._predicted.source} cannot send packets of {self._size} bytes: its MTU is {self._vm.mtu}"
-            return (
-                Outcome()
-                if self._predicted.verdict is NO
-                else Outcome(LOCATED, sentence, advice="ask about a smaller size")
-            )
+            if self._predicted.verdict is NO:
+                return Outcome()
+            return Outcome(LOCATED, sentence, advice="ask about a smaller size")
         resolving = from_vm(self._vm, NeighborQuery(self._probe.source, next_hop))
         exchange = self._session.run([resolving], self._devices)
         if resolving.reply is None:
@@ -98,13 +105,12 @@ class Sender:
         return Outcome(UNLOCATED, sentence, missing=missing_gateway(there))
 
     def _trial(self, size: int) -> Trial:
-        attempts = self._plan.attempts
-        routers = {
-            step.datapath for each in attempts for leg in each.legs for step in leg.tables if step.datapath.is_router
-        }
-        port = self._session.free_port(
-            self._vm, {name for each in routers for name in (each.uuid, each.name, each.northbound)}
-        )
+        """A probe with a new source port."""
+        router_names = set()
+        for step in self._plan.steps:
+            if step.datapath.is_router:
+                router_names |= {step.datapath.uuid, step.datapath.name, step.datapath.northbound}
+        port = self._session.free_port(self._vm, router_names)
         return from_vm(self._vm, dataclasses.replace(self._probe, port=port, size=size))
 
     def _send(self, trial: Trial, detail: str = "") -> Exchange:
@@ -139,17 +145,14 @@ class Sender:
             loss = self._loss_of(trial, exchange)
             if trial.reply is None:
                 return self._unless_other_paths_work(loss, self._size)
-        outcome = self._judged(trial, trial.reply)
+        outcome = self._meaning_of(trial, trial.reply)
         if outcome.fate is not ANSWERED:
             return self._unless_other_paths_work(outcome, self._size)
         if self._is_contested():
             return Outcome()
         failure = self._failure_of_other_paths(trial.reply) or self._failure_at_full_size(trial.reply)
-        return (
-            failure
-            or sender_fault(self._session, self._vm, self._plan.sender, trial, self._predicted.source)
-            or outcome
-        )
+        failure = failure or sender_fault(self._session, self._vm, self._plan.sender, trial, self._predicted.source)
+        return failure or outcome
 
     def _loss_of(self, trial: Trial, exchange: Exchange) -> Outcome:
         """Locate the loss of the first probe, and then send it once more: a router may have been busy resolving its
@@ -178,8 +181,7 @@ class Sender:
             )
         return loss
 
-    def _judged(self, trial: Trial, reply: Reply) -> Outcome:
-        """The meaning of a reply."""
+    def _meaning_of(self, trial: Trial, reply: Reply) -> Outcome:
         target = self._predicted.destination
         if reply.kind is ReplyKind.DAMAGED:
             advice = (
@@ -312,15 +314,14 @@ class Sender:
                 loss = self._loss_at_size(trial)
                 return self._unless_other_paths_work(loss, passing_size) if loss else None
             if not trial.is_answered:
-                return self._judged(trial, trial.reply)
+                return self._meaning_of(trial, trial.reply)
             if loss := self._large_loss_on_other_paths(passing_size):
                 return loss
         if self._plan.has_gateway_mtu:
             # Such a router limits the packets of both ends.
             size = passing_size
-        return self._failure_on_way_back(size, has_shrunk=passing_size < size) or self._loss_of_large_replies(
-            passing_size
-        )
+        in_tunnel = self._failure_on_way_back(size, has_shrunk=passing_size < size)
+        return in_tunnel or self._loss_of_large_replies(passing_size)
 
     def _loss_of_large_replies(self, size: int) -> Outcome | None:
         """The reply to a SYN is small, so let a VM that answers pings send a large one.

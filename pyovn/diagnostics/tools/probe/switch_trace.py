@@ -1,5 +1,15 @@
 """Writes the question for `ovs-appctl ofproto/trace`, and reads its answer. pyovn's switch and upstream's have the same
-format.
+format:
+
+    bridge("br-int")
+     0. in_port=3, priority 100, cookie 0x5a1b2c3d      a `Lookup` in table 0
+        resubmit(,8)                                    one of its actions
+     8. icmp, priority 200
+        output:77
+         >> Nonexistent output port                     a remark
+    Datapath actions: drop
+
+Each recirculation, as after conntrack, adds a further *pass* of that form, below a line of equals signs.
 """
 
 from __future__ import annotations
@@ -79,7 +89,7 @@ def _tunnel_fields(outer: Headers) -> Iterator[str]:
     yield f"{prefix}_src={text_of(outer.source, ipv6=outer.ipv6)}"
     yield f"{prefix}_dst={text_of(outer.destination, ipv6=outer.ipv6)}"
     yield f"tun_id={outer.number(12, 3):#x}"
-    has_options = outer.number(2) == GENEVE_PORT and outer.number(8, 1) & 0x3F
+    has_options = outer.destination_port == GENEVE_PORT and outer.number(8, 1) & 0x3F
     if has_options:
         yield f"tun_metadata0={outer.number(20, 4):#x}"
 
@@ -94,22 +104,22 @@ def _ip_fields(packet: Headers) -> Iterator[str]:
     suffix = "6" if packet.ipv6 else ""
     if packet.protocol in _WITH_PORTS:
         name = _WITH_PORTS[packet.protocol]
-        yield f"{name}{suffix},{name}_src={packet.number(0)},{name}_dst={packet.number(2)}"
+        yield f"{name}{suffix},{name}_src={packet.source_port},{name}_dst={packet.destination_port}"
     elif packet.protocol == ICMP:
         prefix = "icmpv6" if packet.ipv6 else "icmp"
-        yield f"icmp{suffix},{prefix}_type={packet.number(0, 1)},{prefix}_code={packet.number(1, 1)}"
+        yield f"icmp{suffix},{prefix}_type={packet.icmp_type},{prefix}_code={packet.icmp_code}"
     else:
         yield f"{'ipv6' if packet.ipv6 else 'ip'},nw_proto={packet.protocol}"
     if packet.protocol == TCP:
-        yield f"tcp_flags={packet.number(13, 1):#x}"
+        yield f"tcp_flags={packet.tcp_flags:#x}"
 
     prefix = "ipv6" if packet.ipv6 else "nw"
     yield f"{prefix}_src={text_of(packet.source, ipv6=packet.ipv6)}"
     yield f"{prefix}_dst={text_of(packet.destination, ipv6=packet.ipv6)}"
     yield f"nw_ttl={packet.hops}"
-    is_solicitation = packet.ipv6 and packet.protocol == ICMP and packet.number(0, 1) == icmp6.NEIGHBOR_SOLICIT
+    is_solicitation = packet.ipv6 and packet.protocol == ICMP and packet.icmp_type == icmp6.NEIGHBOR_SOLICIT
     if is_solicitation:
-        yield f"nd_target={text_of(packet.number(8, 16), ipv6=True)},nd_sll={format_mac(packet.source_mac)}"
+        yield f"nd_target={text_of(packet.neighbor_target, ipv6=True)},nd_sll={format_mac(packet.source_mac)}"
 
 
 def with_connections(text: str, protocol: int, resume: Callable[[str, str, int], str]) -> str:

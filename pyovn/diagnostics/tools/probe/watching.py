@@ -1,7 +1,14 @@
 """`pyovn why --capture`: waits for the operator's own packets and their replies, and tells how far they get on this
-host.
+host. It sends nothing, and keeps only the first bytes of each packet.
 
-It sends nothing, and keeps only the first bytes of each packet.
+`Watcher.run` takes the first of these that applies:
+
+    The capture has                                     The outcome
+    neither a request nor a reply                       an ARP request that is sent instead, or "nothing was seen"
+    a request without a reply                           an ICMP error, the receiver's own ARP request, or the lost hop
+    a TCP segment that is sent again and again          the connection stalls
+    a TCP connection without an end or a large reply    unknown, because it may be idle
+    replies                                             yes, if this host sees that they get to the sender
 """
 
 from __future__ import annotations
@@ -114,10 +121,9 @@ class Watcher:
         sizes = {fingerprint(each.packet): each.packet.size for each in reversed(requests)}
         trials = []
         for size in sorted(set(sizes.values())):
-            own = (
-                [each for each in some if sizes.get(fingerprint(each.packet)) == size] for some in (requests, replies)
-            )
-            trials.append(self._trial(size, *own))
+            own_requests = [each for each in requests if sizes.get(fingerprint(each.packet)) == size]
+            own_replies = [each for each in replies if sizes.get(fingerprint(each.packet)) == size]
+            trials.append(self._trial(size, own_requests, own_replies))
         return trials
 
     def _trial(self, size: int, requests: list[Sighting], replies: list[Sighting]) -> Trial:
@@ -293,42 +299,42 @@ def _instance_ids(network: ReadNetwork, port: LogicalPort) -> set[str]:
 
 
 def _has_flag(segment: Headers, flags: int) -> bool:
-    return bool(segment.number(13, 1) & flags)
+    return bool(segment.tcp_flags & flags)
 
 
 def _has_ended(sent: Sequence[Headers], returned: Sequence[Headers]) -> bool:
     """Whether a TCP connection was reset, or the sender has acknowledged all replies up to their FIN."""
     if any(_has_flag(each, tcp.RST) for each in (*sent, *returned)):
         return True
-    acknowledgments = {each.number(8, 4) for each in sent}
-    ends = (each.number(4, 4) + _data_bytes(each) + 1 for each in returned if _has_flag(each, tcp.FIN))
+    acknowledgments = {each.tcp_acknowledgment for each in sent}
+    ends = (each.tcp_sequence + _data_bytes(each) + 1 for each in returned if _has_flag(each, tcp.FIN))
     return any(end % (1 << 32) in acknowledgments for end in ends)
 
 
 def _data_bytes(segment: Headers) -> int:
-    return segment.size - segment.header_bytes - (segment.number(12, 1) >> 4) * 4
+    return segment.size - segment.header_bytes - segment.tcp_header_bytes
 
 
 def _unacknowledged_sizes(sent: Sequence[Headers], returned: Sequence[Headers]) -> Iterator[int]:
     """The size of each TCP segment with data that has been sent several times, and was never acknowledged."""
     with_data = [each for each in sent if _data_bytes(each) > 0]
-    counts = Counter(each.number(4, 4) for each in with_data)
-    acknowledgments = {each.number(8, 4) for each in returned if _has_flag(each, tcp.ACK)}
+    counts = Counter(each.tcp_sequence for each in with_data)
+    acknowledgments = {each.tcp_acknowledgment for each in returned if _has_flag(each, tcp.ACK)}
     for sequence, count in counts.items():
         # Sequence numbers wrap around. A number far ahead is that of another connection.
         is_acknowledged = any(0 < (number - sequence) % (1 << 32) < 1 << 24 for number in acknowledgments)
         if count > RETRANSMISSIONS and not is_acknowledged:
             # With segmentation offload, the first packet may be several segments.
-            yield min(each.size for each in with_data if each.number(4, 4) == sequence)
+            yield min(each.size for each in with_data if each.tcp_sequence == sequence)
 
 
 def _query_in(packet: Headers) -> NeighborQuery | None:
     """The ARP request or neighbor solicitation that a packet is, unless it only announces or checks an address."""
     wanted = packet.destination
     if packet.protocol != ARP:
-        if not packet.ipv6 or packet.protocol != ICMP or packet.number(0, 1) != icmp6.NEIGHBOR_SOLICIT:
+        if not packet.ipv6 or packet.protocol != ICMP or packet.icmp_type != icmp6.NEIGHBOR_SOLICIT:
             return None
-        wanted = packet.number(8, 16)
+        wanted = packet.neighbor_target
     if packet.source in (0, wanted) or wanted < 0:
         return None
     query = NeighborQuery(PortAddress(packet.source, packet.ipv6, -1), PortAddress(wanted, packet.ipv6, -1))

@@ -261,7 +261,7 @@ def _large_keys(question: Question, leg: Leg) -> Iterator[Fault]:
 
 
 def _physical(question: Question, leg: Leg) -> Iterator[Fault]:
-    """Causes for hosts that lack a bridge mapping where the packet enters from a physical network, or leaves for one."""
+    """Causes for hosts that lack a bridge mapping where the packet enters from or leaves for a physical network."""
     network = question.network
     if leg.port.kind == "localnet":
         yield from _without_bridge(question, _first_host(leg.tables), leg.port.datapath)

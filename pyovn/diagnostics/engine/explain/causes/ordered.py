@@ -29,7 +29,7 @@ from pyovn.diagnostics.engine.explain.causes.routes import unused_routes_on_path
 from pyovn.diagnostics.engine.explain.causes.trace import losses
 from pyovn.diagnostics.engine.explain.causes.uplinks import uplink_faults
 from pyovn.diagnostics.engine.explain.known import known_faults
-from pyovn.diagnostics.engine.explain.near_path import key_of, rows_near
+from pyovn.diagnostics.engine.explain.near_path import key_of_row, rows_near
 from pyovn.diagnostics.engine.explain.question import Question
 
 BESIDE_PATH = (uplink_faults, wrong_source, unused_routes_on_path, misplaced_floating_ips, emptied_balancers)
@@ -107,7 +107,7 @@ def _with_known_faults(question: Question, cause: Fault) -> list[Fault]:
     The best of them gives `cause` its row and its fix, unless `cause` has a better fix itself. A test may still prefer
     another one.
     """
-    rows = chain(key_of(question, cause.row), rows_near(question))
+    rows = chain(key_of_row(question, cause.row), rows_near(question))
     faults = [fault for fault in known_faults(question, rows) if not _is_same_fault(cause, fault)]
     if is_of_host(cause):
         # A port that no host has bound may be of the wrong type. No other fault of a row explains the state of a host.

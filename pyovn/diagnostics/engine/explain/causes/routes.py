@@ -424,7 +424,7 @@ def _meant_address(question: Question, rule: nb.NAT) -> str:
 
 
 def chosen_hop(question: Question, leg: Leg, steps: list[TraceStep], dead_hop: str = "") -> ChosenHop | None:
-    """The next hop that the last route or policy of some steps has chosen. `dead_hop` is one that cannot be resolved."""
+    """The next hop that the last route or policy of some steps has chosen. `dead_hop` is one without a MAC address."""
     for step in reversed(steps):
         router = step.datapath
         if step.stage in (Stage.LR_IN_POLICY, Stage.LR_IN_POLICY_ECMP):

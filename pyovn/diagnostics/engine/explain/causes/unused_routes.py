@@ -207,7 +207,7 @@ def _faults_of_peer(question: Question, peer: LogicalPort, port: LogicalPort) ->
 def _wrong_route_back(
     question: Question, peer: LogicalPort, route: nb.LogicalRouterStaticRoute, addresses: Sequence[str]
 ) -> Fault | None:
-    """The cause if a route of the peer's router, or its session, is meant for one of the `addresses` and has a mistake."""
+    """The cause if the peer's route to one of the `addresses`, or the session of that route, has a mistake."""
     router = question.network.datapath(peer.datapath)
     session = _session_of(question, route)
     if session is None:
