@@ -95,7 +95,7 @@ def by_subject(operations: Iterable[Operation]) -> Operations:
 
 
 @dataclass(slots=True)
-class Fault:
+class RefusedOperations:
     """Operations that are left out because of an error."""
 
     operations: Operations
@@ -155,8 +155,8 @@ def _references(table: type[Table], values: Mapping[str, Any]) -> Iterator[tuple
 
 
 def blame(
-    sent: Sequence[Operation], pending: Pending, offered: Operations, known: Sequence[Fault], store: Store
-) -> Fault:
+    sent: Sequence[Operation], pending: Pending, offered: Operations, known: Sequence[RefusedOperations], store: Store
+) -> RefusedOperations:
     """Find the operations that caused the transaction `sent` to be refused.
 
     `offered` are all pending operations; `sent` omitted those of the `known` faults.
@@ -174,7 +174,7 @@ def blame(
     is_located = failed < len(subjects) and pending.error.tag != "duplicate uuid"
     culprits = [subjects[failed]] if is_located else _named(subjects, str(pending.error))
     if not culprits or any(subject not in offered for subject in culprits):
-        return Fault(by_subject(sent), pending.error, [_line("everything", pending.error)], is_total=True)
+        return RefusedOperations(by_subject(sent), pending.error, [_line("everything", pending.error)], is_total=True)
     alike = culprits[0].table, culprits[0].kind
     earlier = sum((subject.table, subject.kind) == alike for fault in known for subject in fault.operations)
     if earlier >= max(MIN_FAULTS, MAX_REPEATED // len(subjects)):
@@ -184,7 +184,7 @@ def blame(
         columns = rows[subject.uuid].columns if subject.uuid in rows else ()
         rows[subject.uuid] = subject._replace(columns=(*columns, *subject.columns))
     lines = [_line(_described(subject, offered.get(subject), store), pending.error) for subject in rows.values()]
-    return Fault({subject: offered[subject] for subject in culprits}, pending.error, lines)
+    return RefusedOperations({subject: offered[subject] for subject in culprits}, pending.error, lines)
 
 
 def _named(subjects: Sequence[Subject], message: str) -> list[Subject]:

@@ -19,7 +19,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from pyovn.core.machine import NEVER
-from pyovn.northd.faults import RETRY_S, Fault, Operations, Write, blame, by_subject, split
+from pyovn.northd.faults import RETRY_S, Operations, RefusedOperations, Write, blame, by_subject, split
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Operation
@@ -89,10 +89,10 @@ class Writer:
         """The last transaction, if it was refused."""
         self._refusals = 0
         """The number of consecutive refused transactions."""
-        self._faults: list[Fault] = []
-        self._total: Fault | None = None
+        self._faults: list[RefusedOperations] = []
+        self._total: RefusedOperations | None = None
         """The fault of a transaction that was refused as a whole, because no single row could be blamed."""
-        self._retried: list[Fault] = []
+        self._retried: list[RefusedOperations] = []
         """Faults whose rows are being tried again."""
         self._offered: Operations = {}
         """The operations offered last time; kept only while there are faults."""
@@ -114,7 +114,7 @@ class Writer:
             lines.append(f"everything is left out: {self._failure}")
         return [f"{self._name} database: {line}" for line in dict.fromkeys(lines)]
 
-    def _standing(self) -> list[Fault]:
+    def _standing(self) -> list[RefusedOperations]:
         return [*self._faults, self._total] if self._total else self._faults
 
     def due(self) -> float:

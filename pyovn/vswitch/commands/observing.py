@@ -12,7 +12,7 @@ from pyovn.packet.address import format_ipv4, format_ipv6, format_mac
 from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, dissect, empty_flow
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.conntrack.key import Key, key_of, quoted
-from pyovn.vswitch.datapath.actions import Fate, Observed
+from pyovn.vswitch.datapath.actions import Ending, Observed
 from pyovn.vswitch.datapath.interface import Connections
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.sampling.observers import LEASE_S, MAX_OBSERVERS, Observer
@@ -99,8 +99,8 @@ def _event(
     for zone in observed.zones:
         if key is not None and zone in full and not is_tracked(key._replace(zone=zone)):
             return event | {"fate": "zone-full", "zone": zone, "limit": full[zone]}
-    if observed.fate is not Fate.TOO_BIG:
-        return None if observed.fate is Fate.GOES_ON else event
+    if observed.fate is not Ending.TOO_BIG:
+        return None if observed.fate is Ending.GOES_ON else event
     if (inner := quoted(flow, frame, layers, 0)) is None:
         return None
     lost = inner.key._replace(sport=inner.key.dport, dport=0) if inner.key.protocol in (ICMP, ICMPV6) else inner.key

@@ -242,7 +242,7 @@ class FlowSample(NamedTuple):
     out_port: BridgePort | None = None
 
 
-class Fate(Enum):
+class Ending(Enum):
     """The outcome of a megaflow's packets, for `pyovn observe`."""
 
     NEW = "new"
@@ -258,7 +258,7 @@ class Fate(Enum):
 class Observed(NamedTuple):
     """The description of a megaflow's packets for `pyovn observe`."""
 
-    fate: Fate
+    fate: Ending
     in_port: str
     out_port: str
     trail: tuple[tuple[int, int, int], ...]

@@ -10,7 +10,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, TCP
 from pyovn.packet.tcp import ACK, SYN
 from pyovn.vswitch.datapath import actions as dp
-from pyovn.vswitch.datapath.actions import Fate, FlowSample, Observed, Sample, SflowSample, flattened
+from pyovn.vswitch.datapath.actions import Ending, FlowSample, Observed, Sample, SflowSample, flattened
 from pyovn.vswitch.model.frozen_state import FrozenState
 from pyovn.vswitch.model.ofproto import with_userdata
 from pyovn.vswitch.model.port import BridgePort
@@ -28,8 +28,8 @@ value.
 """
 _EGRESS = 2
 _ICMP_FATES = {
-    ICMP: {(8, 0): Fate.NEW, (3, 4): Fate.TOO_BIG},
-    ICMPV6: {(128, 0): Fate.NEW, (2, 0): Fate.TOO_BIG},
+    ICMP: {(8, 0): Ending.NEW, (3, 4): Ending.TOO_BIG},
+    ICMPV6: {(128, 0): Ending.NEW, (2, 0): Ending.TOO_BIG},
 }
 
 
@@ -82,7 +82,7 @@ def sample_for_sflow(xlate: Xlate, state: FrozenState) -> None:
         elif not outputs:
             tag = _tag_after(action, tag)
     in_port = xlate.ofproto.bridges[state.bridge].ports.get(state.head[slot.IN_PORT])
-    is_final = _ending(actions) is not Fate.GOES_ON
+    is_final = _ending(actions) is not Ending.GOES_ON
     cookie = SflowSample(state.bridge, in_port, tuple(outputs), tag, is_final)
     xlate.actions.insert(0, with_userdata(xlate.ofproto, Sample(1 / agent.settings.sampling, cookie)))
 
@@ -108,7 +108,7 @@ def observe(xlate: Xlate) -> None:
     zones: tuple[int, ...] = ()
     if observers.has_zone_limits and (xlate.is_new or not xlate.was_tracked):
         zones = tuple(action.zone for action in actions if isinstance(action, dp.Ct) and action.commit)
-    if fate is Fate.GOES_ON and not zones:
+    if fate is Ending.GOES_ON and not zones:
         return
     port = xlate.origin.name if xlate.origin else ""
     trail = tuple((rule.table, rule.cookie, rule.match.at(slot.METADATA)) for rule in xlate.rules[-TRAIL:])
@@ -116,7 +116,7 @@ def observe(xlate: Xlate) -> None:
     # Identify the sender behind a tunnel by `metadata` and reg14, in which OVN keeps the logical datapath and input
     # port.
     sender = (xlate.flow[slot.METADATA], xlate.flow[slot.REG0 + 14]) if xlate.origin and xlate.origin.tunnel else ()
-    is_drop = fate not in (Fate.NEW, Fate.GOES_ON)
+    is_drop = fate not in (Ending.NEW, Ending.GOES_ON)
     xlate.actions.insert(
         0, dp.Clone((*observers.limits(port, sender, _source(xlate) if is_drop else None, is_drop=is_drop), taken))
     )
@@ -131,22 +131,22 @@ def _source(xlate: Xlate) -> int | None:
     return xlate.flow[at] & mask
 
 
-def _ending(actions: list[dp.DpAction]) -> Fate:
+def _ending(actions: list[dp.DpAction]) -> Ending:
     """The outcome of packets that leave by no port in this pass."""
     if any(isinstance(action, dp.SlowPath | dp.Snoop) for action in actions) or any(
         True for _ in dp.continuations(actions)
     ):
-        return Fate.GOES_ON
-    return Fate.TO_CONTROLLER if any(isinstance(action, dp.Controller) for action in actions) else Fate.DROPPED
+        return Ending.GOES_ON
+    return Ending.TO_CONTROLLER if any(isinstance(action, dp.Controller) for action in actions) else Ending.DROPPED
 
 
-def _leaving(xlate: Xlate) -> Fate:
+def _leaving(xlate: Xlate) -> Ending:
     if xlate.flow[slot.ETH_TYPE] not in (ETH_IPV4, ETH_IPV6):
-        return Fate.GOES_ON
+        return Ending.GOES_ON
     protocol = peek(xlate, slot.NW_PROTO)
     if protocol == TCP:
         consult(xlate, slot.TCP_FLAGS, SYN | ACK)
-        return Fate.NEW if xlate.flow[slot.TCP_FLAGS] & (SYN | ACK) == SYN else Fate.GOES_ON
+        return Ending.NEW if xlate.flow[slot.TCP_FLAGS] & (SYN | ACK) == SYN else Ending.GOES_ON
     if protocol in _ICMP_FATES:
-        return _ICMP_FATES[protocol].get((peek(xlate, slot.TP_SRC), peek(xlate, slot.TP_DST)), Fate.GOES_ON)
-    return Fate.NEW if xlate.is_new else Fate.GOES_ON
+        return _ICMP_FATES[protocol].get((peek(xlate, slot.TP_SRC), peek(xlate, slot.TP_DST)), Ending.GOES_ON)
+    return Ending.NEW if xlate.is_new else Ending.GOES_ON

@@ -7,7 +7,15 @@ import time
 from pyovn.ebpf.language import offsetof
 from pyovn.runtime.linux.bpf_loader import Maps, fence
 from pyovn.vswitch.conntrack.fragments import Fragments
-from pyovn.vswitch.datapath.ebpf.program.fragments import CONTENTS, DATAGRAMS, FATES, LOAN_NS, Contents, Fate, tally_of
+from pyovn.vswitch.datapath.ebpf.program.fragments import (
+    CONTENTS,
+    DATAGRAMS,
+    FATES,
+    LOAN_NS,
+    Contents,
+    FragmentResult,
+    tally_of,
+)
 
 _HEADER_AT = offsetof(Contents, "header")
 _PAYLOAD_AT = offsetof(Contents, "payload")
@@ -42,7 +50,9 @@ class KernelFragments:
 
     def count(self, counters: Fragments) -> None:
         """Bring the counters of `dpctl/ipf-get-status` up to date."""
-        increases = {(family, fate): self._fates[tally_of(family, fate)].take() for family in (4, 6) for fate in Fate}
+        increases = {
+            (family, fate): self._fates[tally_of(family, fate)].take() for family in (4, 6) for fate in FragmentResult
+        }
         counters.seen.update(
             {(family, fate.name.lower().replace("_", " ")): count for (family, fate), count in increases.items()}
         )

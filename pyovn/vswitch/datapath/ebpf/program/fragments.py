@@ -70,7 +70,7 @@ _FRESH = 1
 _SEEN = 2
 
 
-class Fate(IntEnum):
+class FragmentResult(IntEnum):
     """The outcomes of fragments, as `dpctl/ipf-get-status` counts them."""
 
     ACCEPTED = 0
@@ -161,13 +161,13 @@ class _Part(Struct):
 
 DATAGRAMS = Array("ipf_slots", Datagram, SHELVES * SHELF)
 CONTENTS = Array("ipf_bytes", Contents, DATAGRAMS.length)
-FATES = Array("ipf_fates", Tally, 2 * len(Fate))
+FATES = Array("ipf_fates", Tally, 2 * len(FragmentResult))
 _LOCKS = Array("ipf_locks", Atomic, SHELVES)
 _PART = PerCpu("ipf_part", _Part, 1)
 
 
 def tally_of(family: int, fate: int) -> int:
-    """The index in `FATES` of the counter for an IP version and a `Fate`."""
+    """The index in `FATES` of the counter for an IP version and a `FragmentResult`."""
     return 2 * fate + (family == 6)
 
 
@@ -182,7 +182,7 @@ def gather(skb: Skb, packet: Packet, zone: int) -> int:
         return drop(Reason.DROP_FRAGMENT_INVALID)
     settings = SETTINGS[0]
     if part.has_more and packet.layers.end < settings.shortest_fragments[part.name.ends.family == 6]:
-        FATES[tally_of(part.name.ends.family, Fate.TOO_SMALL)].total.add(1)
+        FATES[tally_of(part.name.ends.family, FragmentResult.TOO_SMALL)].total.add(1)
         return drop(Reason.DROP_FRAGMENT_INVALID)
     part.name.ends.zone = zone
     part.in_port = packet.current.key.in_port
@@ -264,9 +264,9 @@ def _slot_for(part: _Part, first: int, now: int) -> int:
         return NOWHERE
     datagram = DATAGRAMS[number]
     if part.free == NOWHERE:
-        _discard(datagram, Fate.PURGED, Reason.DROP_FRAGMENT_NO_ROOM)
+        _discard(datagram, FragmentResult.PURGED, Reason.DROP_FRAGMENT_NO_ROOM)
     elif datagram.waiting:
-        _discard(datagram, Fate.EXPIRED, Reason.DROP_FRAGMENT_EXPIRED)
+        _discard(datagram, FragmentResult.EXPIRED, Reason.DROP_FRAGMENT_EXPIRED)
     clear(datagram)
     clear(CONTENTS[number].seen)
     datagram.name = part.name
@@ -317,7 +317,7 @@ def _add(skb: Skb, packet: Packet, part: _Part, number: int) -> int:
     if found == _SEEN:
         return drop(Reason.DROP_FRAGMENT_INVALID)
     if found != _FRESH:
-        _discard(datagram, Fate.OVERLAPPED, Reason.DROP_FRAGMENT_INVALID)
+        _discard(datagram, FragmentResult.OVERLAPPED, Reason.DROP_FRAGMENT_INVALID)
         return drop(Reason.DROP_FRAGMENT_INVALID)
     if not datagram.waiting:
         datagram.until = packet.now + LIFE_NS
@@ -328,17 +328,17 @@ def _add(skb: Skb, packet: Packet, part: _Part, number: int) -> int:
         datagram.header_size = part.header_size
         datagram.named_at = part.named_at
         datagram.protocol = part.protocol
-    FATES[tally_of(part.name.ends.family, Fate.ACCEPTED)].total.add(1)
+    FATES[tally_of(part.name.ends.family, FragmentResult.ACCEPTED)].total.add(1)
     if part.end <= _LONGEST:
         if not _load(skb, part.payload_at, number, part.start, part.end) or not (
             part.start or _load_header(skb, packet, number)
         ):
-            return _discard(datagram, Fate.PURGED, Reason.DROP_FRAGMENT_INVALID)
+            return _discard(datagram, FragmentResult.PURGED, Reason.DROP_FRAGMENT_INVALID)
         datagram.received += part.end - part.start
         if datagram.received == datagram.size:
             return _complete(skb, packet, number)
     if datagram.waiting > SETTINGS[0].max_fragments:
-        return _discard(datagram, Fate.PURGED, Reason.DROP_FRAGMENT_NO_ROOM)
+        return _discard(datagram, FragmentResult.PURGED, Reason.DROP_FRAGMENT_NO_ROOM)
     return STOP
 
 
@@ -386,8 +386,8 @@ def _mark(seen: _Seen, first: int, last: int) -> int:
 def _complete(skb: Skb, packet: Packet, number: int) -> int:
     datagram = DATAGRAMS[number]
     if datagram.header_size - sizeof(Ipv6) * (datagram.name.ends.family == 6) + datagram.size > _LONGEST:
-        return _discard(datagram, Fate.PURGED, Reason.DROP_FRAGMENT_INVALID)
-    FATES[tally_of(datagram.name.ends.family, Fate.COMPLETED)].total.add(datagram.waiting)
+        return _discard(datagram, FragmentResult.PURGED, Reason.DROP_FRAGMENT_INVALID)
+    FATES[tally_of(datagram.name.ends.family, FragmentResult.COMPLETED)].total.add(datagram.waiting)
     datagram.waiting = 0
     datagram.until = packet.now + LOAN_NS
     datagram.users.value = 1
