@@ -186,6 +186,11 @@ _PARTS = (
     Entry("ovn-match-northd-version is set", "Accepts an `ovn-northd` of both 26.03.2 and 26.03.3."),
     Entry("DNS replies", "Never sets the AD (authenticated data) flag."),
     Entry(
+        "DNS names with ovn-owned",
+        "Answers a query for another type, such as MX, TXT or HTTPS, with an empty reply. Upstream passes it on to the "
+        "guest's DNS server.",
+    ),
+    Entry(
         "IGMP and MLD",
         "Creates no rows for groups that are always flooded (224.0.0.0/24, ff02::1). IGMP queries carry the router "
         "alert option. Queries state a robustness of 2, and MLD queries go to 33:33:00:00:00:01, where upstream uses "

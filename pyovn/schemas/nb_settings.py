@@ -739,8 +739,8 @@ class DNSOptions(Settings, of="DNS.options"):
     """Settings of DNS records."""
 
     ovn_owned = Flag("ovn-owned", readers=(COMPILER, AGENT))
-    """Refuse queries for these names if they have no address of the requested family, instead of forwarding the
-    queries.
+    """Pass no query for these names on to another server. A query for a missing address family is refused, and one for
+    another type gets an empty reply.
     """
 
 

@@ -41,8 +41,7 @@ class Recorded(NamedTuple):
 
     value: str
     is_owned: bool
-    """Whether OVN is authoritative (`options:ovn-owned`): an A or AAAA query without a matching record is refused
-    instead of forwarded.
+    """Whether OVN is authoritative (`options:ovn-owned`): no query for the name goes on to another server.
     """
 
 
@@ -106,11 +105,10 @@ def answer(db: Engine, datapath: int, frame: bytes) -> bytes | None:
     BY_TYPE.get(question.type, OTHER_TYPES).count += 1
     (KNOWN if records else UNKNOWN).count += 1
     answers = [_record(question, kind, data) for record in records for kind, data in _data(record.value, question.type)]
-    # If OVN is authoritative for the name but has no address of the requested family, refuse the query, so that the
-    # client does not wait for a timeout.
-    refused = not answers and question.type in (A, AAAA) and any(record.is_owned for record in records)
-    if not answers and not refused:
+    if not answers and not any(record.is_owned for record in records):
         return None
+    # Upstream refuses a query for a missing address family. Other types get an empty reply, which clients accept.
+    refused = not answers and question.type in (A, AAAA)
     ANSWERED.count += 1
     REFUSALS.count += refused
     flags = bytes((question.header[2] | RESPONSE, REFUSED if refused else 0))

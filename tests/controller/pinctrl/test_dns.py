@@ -94,12 +94,15 @@ def test_ptr_query_is_answered() -> None:
         ("0466697665036f726700", "001c", True, (5, 0)),
         ("0466697665036f726700", "0001", True, (0, 1)),
         ("0466697665036f726700", "001c", False, None),
-        ("0466697665036f726700", "0010", True, None),
+        ("0466697665036f726700", "0010", True, (0, 0)),
+        ("0466697665036f726700", "000f", True, (0, 0)),
+        ("0466697665036f726700", "0041", True, (0, 0)),
+        ("0466697665036f726700", "0010", False, None),
         ("03736978036f726700", "0001", True, (5, 0)),
         ("04736576656e036f726700", "001c", True, None),
     ],
 )
-def test_ovn_owned_name_is_refused_for_a_missing_address_family(
+def test_ovn_owned_name_gets_a_reply_to_every_type_of_query(
     name: str, kind: str, owned: bool, answered: tuple[int, int] | None
 ) -> None:
     db = host()
