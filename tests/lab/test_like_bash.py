@@ -12,7 +12,7 @@ from pyovn.lab import load
 from pyovn.lab.unix.shell.builtins import BUILTINS
 from pyovn.lab.unix.system.programs import host_shell
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.ci_only
 
 ALIKE = r"""
 set -e; false; echo reached
@@ -29,6 +29,12 @@ set -o pipefail; (exit 3) | (exit 4) | cat; echo $?; set +o pipefail; false | ca
 (set -e); false; echo a; set -e; sh -c 'false; echo b'; bash -ec 'false; echo c' || echo d
 x=017; y=0x1f; z=-010; echo $((010)) $((0)) $((x)) $((y + z))
 set -x; echo a 'b c'
+a=(x y z); echo ${a[-1]} ${a:-none}; a[-1]=q; a=p; echo ${a[@]}; unset 'a[-2]'; a+=(w); echo ${a[@]} ${!a[@]}
+a=(x y z); unset 'a[0]'; i=1; echo ${a[i]} ${a[i+1]}; b[2]=c; b[0]=a; echo ${b[@]}
+a=x; echo ${a[0]} ${#a[@]}; a+=(y); echo ${a[@]}; IFS=,; echo "${a[*]}"
+declare -A m; m[0]=a; m[key]=b; m[-1]=c; echo ${m[key]} ${m[-1]} ${#m[@]}; unset m; m=(x y); echo ${m[-1]}
+a=('x y' z); set -- 'a b' c; for w in "p${a[@]}" "x$@y"; do echo "[$w]"; done; v="$@"; echo "$v"
+s=hello; echo ${s: -2} "[${s: -9}]"; case b in [^a]) echo other;; esac; echo text >f; echo $(< f)
 set -f; touch a; echo *; set +f; echo *
 set a b c; shift 2; echo $# $1; shift 2; echo $? $1; set --; echo $#
 set -u; echo ${x:-none} "$@"; x=; echo "[$x]"
@@ -106,6 +112,16 @@ column
 sed -z p
 sed -n 'n;p'
 printf %q a
+a=(x y); echo ${a[-3]}
+a=(x y); echo ${a[@]:1}
+case a in [[:alpha:]]) echo letter;; esac
+echo "x"{a,b}
+echo {a,b{c,d}}
+echo $'\x41'
+echo $"text"
+echo $[1+2]
+echo ~root
+echo $UID
 grep -r a
 grep -P 'a\Kb'
 date +%F

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from fnmatch import translate
 from itertools import accumulate
 
 from pyovn.lab.files import Files
 from pyovn.lab.unix.shell.arguments import unsupported
+from pyovn.lab.unix.shell.expansion import compile_glob
 from pyovn.lab.unix.shell.interpreter import Interpreter
 
 _NUMBERS: dict[str, Callable[[int, int], bool]] = {
@@ -49,7 +49,7 @@ def holds(words: list[str], shell: Interpreter, *, patterns: bool) -> bool:
         case [operator, name] if re.fullmatch("-[a-zA-Z]", operator):
             return _file(operator, shell.files.path(name), shell.files)
         case [a, "=" | "==" | "!=" as operator, b]:
-            return (bool(re.match(translate(b), a)) if patterns else a == b) == (operator != "!=")
+            return (bool(compile_glob(b).match(a)) if patterns else a == b) == (operator != "!=")
         case [a, "<" | ">" as operator, b]:
             return a < b if operator == "<" else a > b
         case [a, operator, b] if operator in _NUMBERS:

@@ -14,9 +14,9 @@ from pyovn.lab.unix.shell.outcome import TooMuch
 from pyovn.lab.unix.shell.tokens import skip, tokens
 from pyovn.lab.unix.shell.variables import Variables
 
-QUOTED, TYPED, FOUND = "quoted", "typed", "found"
+QUOTED, TYPED, FOUND, BREAK = "quoted", "typed", "found", "break"
 """The kinds of pieces in a word. QUOTED is literal. TYPED is unquoted text, subject to globbing. FOUND is an unquoted
-expansion, also subject to field splitting.
+expansion, also subject to field splitting. BREAK is the space between two words of `"$@"` or `"${NAME[@]}"`.
 """
 
 HOME = "/root"
@@ -30,16 +30,24 @@ _PLAIN_WITHIN_QUOTES = re.compile(r"[^\\$`]+")
 _NAME = re.compile(r"[A-Za-z_]\w*|[0-9@*#?$!-]")
 _BRACED = re.compile(r"(?P<size>#?)(?P<name>[A-Za-z_]\w*(?:\[[^\]]*\])?|\d+|[@*#?$!-])(?P<rest>.*)", re.DOTALL)
 _WHOLE_ARRAY = re.compile(r"(?P<what>[#!]?)(?P<name>[A-Za-z_]\w*)\[[@*]\]")
+_ALL_WORDS = re.compile(r"\$@|\$\{(?:@|(?P<array>!?[A-Za-z_]\w*\[@\]))\}")
 _KEYED = re.compile(r"(\[[^\]]*\])=(.*)", re.DOTALL)
 _INSTEAD = re.compile(r"(:?)([-=+?])(.*)", re.DOTALL)
 _SLICE = re.compile(r":\s*(-?\d+)(?::(\d+))?")
 _REPLACE = re.compile(r"(//?)((?:\\.|[^/\\])+)(?:/(.*))?", re.DOTALL)
 _BRACES = re.compile(r"(?<!\$)\{(?:([^{},\s'\"=]*(?:,[^{},\s'\"=]*)+)|(-?\d{1,9})\.\.(-?\d{1,9}))\}")
 _OTHER_RANGE = re.compile(r"(?<!\$)\{(?:[a-zA-Z]\.\.[a-zA-Z]|-?\d+\.\.-?\d+\.\.-?\d+)\}")
-_OF_BASH = ("BASH_REMATCH", "BASH_SOURCE", "EPOCHSECONDS", "FUNCNAME", "LINENO", "PIPESTATUS", "RANDOM", "SECONDS", "-")
+_OF_BASH = (
+    "BASH_REMATCH", "BASH_SOURCE", "BASHPID", "EPOCHREALTIME", "EPOCHSECONDS", "EUID", "FUNCNAME", "LINENO",
+    "PIPESTATUS", "PPID", "RANDOM", "SECONDS", "UID", "-", "_",
+)  # fmt: skip
 """Variables that bash sets automatically and the lab does not. Reading one is an error, so that a script does not
 silently get an empty value.
 """
+_CHARACTER_CLASS = re.compile(r"\[:[a-z]+:\]")
+_NUMBERED_ESCAPE = re.compile(r"[xuUc1-7].*|0[0-7]")
+_ONLY_INPUT = re.compile(r"\s*<\s*[^\s<]+\s*")
+_OTHER_HOME = re.compile(r"~(?:root|[+-])(?=/|$)")
 _SPECIAL = re.compile(r"([*?[])")
 _ESCAPES = {"n": "\n", "t": "\t", "r": "\r", "0": "\0", "a": "\a", "b": "\b", "e": "\x1b", "f": "\f", "v": "\v"}
 
@@ -79,7 +87,7 @@ class Expansion:
 
     def pattern(self, typed: str) -> re.Pattern[str]:
         """Compile a word into a `case` pattern. Quoted characters match literally."""
-        return re.compile(translate(self.glob(typed)))
+        return compile_glob(self.glob(typed))
 
     def glob(self, typed: str) -> str:
         """Expand a word into a glob pattern in which the quoted characters are escaped."""
@@ -87,39 +95,48 @@ class Expansion:
 
     def assign(self, target: str, typed: str) -> None:
         """`NAME=WORD`, `NAME+=WORD`, `NAME[KEY]=WORD` or `NAME=(WORD…)`."""
-        name = self._variable(target.removesuffix("+"))
+        name = target.removesuffix("+")
         adds = target.endswith("+")
         if not typed.startswith("("):
+            name = self.stored_name(name)
             self.variables[name] = _limited([self.variables.get(name, "") if adds else "", self.text(typed)])
             return
-        elements = self._elements(name) if adds else {}
+        elements = self.variables.elements(name) if adds else {}
         for word in (token.text for token in tokens(typed[1:-1]) if not token.operator):
             if keyed := _KEYED.fullmatch(word):
-                elements[self.text(keyed[1][1:-1])] = self.text(keyed[2])
+                elements[self._key(name, keyed[1][1:-1])] = self.text(keyed[2])
+            elif name in self.variables.associative:
+                raise unsupported("a value without a key in an associative array")
             else:
-                elements |= {str(number): value for number, value in enumerate(self.words((word,)), len(elements))}
+                numbered = enumerate(self.words((word,)), _end_of(elements))
+                elements |= {str(number): value for number, value in numbered}
         self.variables.remove(name)
         self.variables.update({f"{name}[{key}]": value for key, value in elements.items()})
 
     # Arrays: each element is a variable `NAME[KEY]`.
 
-    def _variable(self, typed: str) -> str:
-        """A variable name with its subscript expanded.
-
-        The subscript of an indexed array is evaluated arithmetically.
-        """
+    def stored_name(self, typed: str) -> str:
+        """The key in `variables` for `NAME` or `NAME[SUBSCRIPT]`."""
         name, bracket, rest = typed.partition("[")
-        if not bracket:
-            return name
-        key = self.text(rest[:-1])
-        return f"{name}[{calculate(key, self.variables) if f'{name}[0]' in self.variables else key}]"
+        return self.variables.stored_name(name, self._key(name, rest[:-1]) if bracket else "0")
 
-    def _elements(self, name: str) -> dict[str, str]:
-        return {key[len(name) + 1 : -1]: value for key, value in self.variables.items() if key.startswith(f"{name}[")}
+    def _key(self, name: str, subscript: str) -> str:
+        """Expand a subscript. That of an indexed array is arithmetic, and counts from the end if it is negative."""
+        if subscript in ("@", "*"):
+            raise unsupported(f"this use of {name}[{subscript}]")
+        key = self.text(subscript)
+        if name in self.variables.associative:
+            return key
+        number = calculate(key, self.variables)
+        if number < 0:
+            number += _end_of(self.variables.elements(name))
+        if number < 0:
+            raise ValueError(f"{name}: bad array subscript")
+        return str(number)
 
     def _whole(self, array: re.Match[str]) -> list[str]:
         """Expand a whole array: its values, its keys with `!`, or its length with `#`."""
-        elements = self._elements(array["name"])
+        elements = self.variables.elements(array["name"])
         return {"": list(elements.values()), "!": list(elements), "#": [str(len(elements))]}[array["what"]]
 
     def _word(self, typed: str) -> list[str]:
@@ -131,6 +148,9 @@ class Expansion:
         fields: list[list[tuple[str, str]]] = []
         going_on = False
         for text, kind in self._pieces(_home(word)):
+            if kind == BREAK:
+                going_on = False
+                continue
             parts = self.variables.split(text) if kind == FOUND else [text]
             for part, delimiter in zip(parts[::2], [*parts[1::2], ""]):
                 if part or kind != FOUND or (delimiter.strip() and not going_on):
@@ -146,11 +166,11 @@ class Expansion:
         literal = "".join(text for text, _ in pieces)
         if "noglob" not in self.options and any(kind != QUOTED and _SPECIAL.search(text) for text, kind in pieces):
             pattern = "".join(_SPECIAL.sub(r"[\1]", text) if kind == QUOTED else text for text, kind in pieces)
-            return self.matching(re.compile(translate(pattern))) or [literal]
+            return self.matching(compile_glob(pattern)) or [literal]
         return [literal]
 
     def _pieces(self, text: str) -> Iterator[tuple[str, str]]:
-        """Split a word into expanded pieces, each with its kind (`QUOTED`, `TYPED` or `FOUND`)."""
+        """Split a word into expanded pieces, each with its kind."""
         at = 0
         while at < len(text):
             plain = _PLAIN.match(text, at)
@@ -166,7 +186,9 @@ class Expansion:
             elif here[0] == "\\":
                 yield here[1:].removeprefix("\n"), QUOTED
             elif here.startswith("$'"):
-                yield re.sub(r"\\(.)", lambda match: _ESCAPES.get(match[1], match[1]), here[2:-1]), QUOTED
+                yield re.sub(r"\\(0[0-7]|.)", _unescaped, here[2:-1]), QUOTED
+            elif text.startswith(('$"', "$["), at):
+                raise unsupported(f"{text[at : at + 2]}…")
             else:
                 value, end = self._value(text, at)
                 yield value, FOUND
@@ -176,6 +198,14 @@ class Expansion:
         """The pieces of a text within double quotes."""
         at = 0
         while at < len(text):
+            if every := _ALL_WORDS.match(text, at):
+                array = _WHOLE_ARRAY.fullmatch(every["array"] or "")
+                for number, word in enumerate(self._whole(array) if array else self.arguments):
+                    if number:
+                        yield " ", BREAK
+                    yield word, QUOTED
+                at = every.end()
+                continue
             plain = _PLAIN_WITHIN_QUOTES.match(text, at)
             if plain:
                 value = plain[0]
@@ -202,7 +232,10 @@ class Expansion:
             return str(calculate(self.document(text[at + 3 : end - 2]), self.variables)), end
         if text.startswith("$(", at):
             end = skip(text, at)
-            return self.output(text[at + 2 : end - 1]).rstrip("\n"), end
+            script = text[at + 2 : end - 1]
+            if _ONLY_INPUT.fullmatch(script):
+                script = f"cat {script}"
+            return self.output(script).rstrip("\n"), end
         if text.startswith("${", at):
             end = skip(text, at)
             return self._braced(text[at + 2 : end - 1]), end
@@ -222,11 +255,12 @@ class Expansion:
     def _braced(self, inner: str) -> str:
         """`${NAME}` with an operator."""
         if array := _WHOLE_ARRAY.fullmatch(inner):
-            return " ".join(self._whole(array))
+            separator = self.variables.get("IFS", " ")[:1] if inner.endswith("[*]") else " "
+            return separator.join(self._whole(array))
         match = _BRACED.fullmatch(inner)
         if match is None or (match["size"] and match["rest"]):
             raise ValueError(f"${{{inner}}}: bad substitution")
-        name = self._variable(match["name"])
+        name = self.stored_name(match["name"])
         rest = match["rest"]
         value = self.variables.get(name)
         if instead := _INSTEAD.fullmatch(rest):
@@ -238,6 +272,8 @@ class Expansion:
             raise unsupported(f"${{{inner}}}")
         if part := _SLICE.fullmatch(rest):
             start = int(part[1])
+            if start < -len(value):
+                return ""
             return value[start:][: int(part[2]) if part[2] else None]
         if rest[:1] in ("#", "%"):
             return self._trimmed(value, rest)
@@ -288,15 +324,41 @@ def _limited(texts: list[str]) -> str:
     return "".join(texts)
 
 
+def compile_glob(pattern: str) -> re.Pattern[str]:
+    if named := _CHARACTER_CLASS.search(pattern):
+        raise unsupported(f"the character class {named[0]}")
+    return re.compile(translate(re.sub(r"(?<!\[)\[\^", "[!", pattern)))
+
+
+def _unescaped(escape: re.Match[str]) -> str:
+    """The character for a backslash and its letter in `$'…'`."""
+    if _NUMBERED_ESCAPE.fullmatch(escape[1]):
+        raise unsupported(f"the escape {escape[0]} in $'…'")
+    return _ESCAPES.get(escape[1], escape[1])
+
+
+def _end_of(elements: dict[str, str]) -> int:
+    """The number after the last key of an indexed array."""
+    return max(map(int, elements), default=-1) + 1
+
+
 def _home(word: str) -> str:
+    if other := _OTHER_HOME.match(word):
+        raise unsupported(other[0])
     return HOME + word[1:] if word == "~" or word.startswith("~/") else word
 
 
 def braces(word: str) -> list[str]:
     """Brace expansion of `{a,b}` and `{1..3}`. A list with `=` is an OVSDB map, and is not expanded."""
     parts = [[word[begin:end]] for begin, end in _between(word)]
-    if "=" in word or any(mark in word for mark in "'\"\\"):
+    if "=" in word:
         return [word]
+    if any(mark in word for mark in "'\"\\"):
+        if _BRACES.search(_unquoted_text(word)):
+            raise unsupported(f"braces beside quotes: {word}")
+        return [word]
+    if _BRACES.search(_BRACES.sub("", word)):
+        raise unsupported(f"nested braces: {word}")
     if other := _OTHER_RANGE.search(word):
         raise unsupported(f"the range {other[0]}")
     choices = [_choices(match) for match in _BRACES.finditer(word)]
@@ -307,6 +369,17 @@ def braces(word: str) -> list[str]:
         raise TooMuch(f"{word} stands for more than {MAX_WORDS} words")
     woven = [part for pair in zip(parts, [*choices, [""]]) for part in pair]
     return ["".join(some) for some in product(*woven)]
+
+
+def _unquoted_text(word: str) -> str:
+    """A word with a space in place of each quoted string and substitution."""
+    text = ""
+    at = 0
+    while at < len(word):
+        end = skip(word, at)
+        text += word[at] if end == at + 1 else " "
+        at = end
+    return text
 
 
 def _between(word: str) -> Iterator[tuple[int, int]]:

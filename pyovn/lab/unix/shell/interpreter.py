@@ -233,6 +233,7 @@ class Interpreter:
         """
         expansion = self.expansion
         variables = dict(self.variables)
+        associative = set(self.variables.associative)
         sets = set(self.exported), set(self.variables.readonly), set(expansion.options)
         outer = dict(self.functions), self.files.here, self._streams, self.at_exit, self.frames, expansion.arguments
         self.at_exit, self.frames = "", [dict(frame) for frame in self.frames]
@@ -241,6 +242,7 @@ class Interpreter:
         finally:
             self.variables.clear()
             self.variables.update(variables)
+            self.variables.associative = associative
             self.exported, self.variables.readonly, expansion.options = sets
             self.functions, self.files.here, self._streams, self.at_exit, self.frames, expansion.arguments = outer
 
@@ -427,6 +429,8 @@ class Interpreter:
                 self.variables.readonly.discard(name)
                 self.variables.remove(name)
                 self.variables.update(hidden)
+                if not hidden:
+                    self.variables.associative.discard(name)
 
     def set_arguments(self, arguments: list[str]) -> None:
         """Set `$1`, `$#` and the others."""
@@ -476,6 +480,7 @@ class Interpreter:
             self.functions = {}
             self.frames = []
             self.variables.readonly = set()
+            self.variables.associative = set()
             self.expansion.options = set(options)
             self.entered = []
             self._is_tested = False

@@ -42,6 +42,8 @@ def _declare(shell: Interpreter, word: str, flags: set[str]) -> None:
     name, value = match.groups()
     if shell.frames and "g" not in flags and name not in shell.frames[-1]:
         shell.frames[-1][name] = shell.variables.remove(name)
+    if "A" in flags:
+        shell.variables.associative.add(name)
     if value is not None:
         shell.variables[name] = value
     if "x" in flags:
@@ -54,6 +56,10 @@ def unset(shell: Interpreter, words: list[str], streams: Streams) -> int:
     """`unset [-f|-v] NAME…`: remove variables or functions."""
     options = leading(words, "fv")
     for name in options.operands:
+        if "[" in name:
+            name = shell.expansion.stored_name(name)
+        elif "f" not in options:
+            shell.variables.associative.discard(name)
         if "f" not in options and shell.variables.remove(name):
             shell.exported.discard(name)
         elif "v" not in options:
