@@ -245,8 +245,9 @@ $(VENV)/.installed: pyproject.toml setup.py launchers/launcher.sh | $(VENV)/bin/
 	sh -c '$(BIN)/python -m pip --version >/dev/null 2>&1 && exec $(BIN)/python -m pip install -q --disable-pip-version-check -e . || exec $(PYTHON) -m pip --python $(BIN)/python install -q --disable-pip-version-check -e .'
 	@touch $@
 
+# The scripts of the tests need pip in the virtual environment, which `make demo` creates without it.
 $(VENV)/.developing: $(LOCK) pyproject.toml setup.py launchers/launcher.sh | $(VENV)/bin/python
-	sh -c '$(BIN)/python -m pip --version >/dev/null 2>&1 && exec $(BIN)/python -m pip install -q --disable-pip-version-check -c $(LOCK) -e ".[dev]" || exec $(PYTHON) -m pip --python $(BIN)/python install -q --disable-pip-version-check -c $(LOCK) -e ".[dev]"'
+	sh -c '$(BIN)/python -m pip --version >/dev/null 2>&1 && exec $(BIN)/python -m pip install -q --disable-pip-version-check -c $(LOCK) pip -e ".[dev]" || exec $(PYTHON) -m pip --python $(BIN)/python install -q --disable-pip-version-check -c $(LOCK) pip -e ".[dev]"'
 	@touch $@ $(VENV)/.installed
 
 # Locks the newest versions that pyproject.toml allows. Run it with the oldest supported Python.
