@@ -8,22 +8,26 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from copy import copy
+from functools import partial
 from typing import TYPE_CHECKING
 
+from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.ctl.grammar import global_options
 from pyovn.cli.ctl.program import Program, takes
 from pyovn.cli.getopt import SHORT, OptionError, getopt, require_one_pair
 from pyovn.cli.nbctl import PROGRAM
 from pyovn.cli.nbctl.problems import NAMED_SOUTHBOUND
-from pyovn.cli.why.host_access import HostAccess
-from pyovn.cli.why.invocation import QuestionRun, is_file, names_zones
+from pyovn.cli.why.invocation import SOUTHBOUND, QuestionRun, is_file, names_zones
 from pyovn.core.role import reach_packages
 
 if TYPE_CHECKING:
-    from pyovn.cli.client import Writer
+    from pyovn.cli.client import Client, Target, Writer
 
-RunCtl = Callable[[Program, list[str], Mapping[str, str]], int]
-"""Runs a ctl program in this process, on a command line and an environment; returns the exit status."""
+RunCtl = Callable[..., int]
+"""Runs a ctl program in this process, on a command line and an environment; returns the exit status.
+
+If the caller passes a `QuestionRun`, this function must also take the keyword `connect`.
+"""
 
 _COMMON_HELP = """\
   --nb=REMOTE|FILE    the northbound database (default: $OVN_NB_DB, or this machine's)
@@ -62,6 +66,7 @@ OPTIONS
   --well-behaved      for --check, assume that senders use their own addresses and ordinary headers
 {_COMMON_HELP}
 
+--nb may also name a directory or an archive. If that has several zones, --nb=PATH#TEXT chooses one by its file names.
 The exit status is 1 if the commands would fail or would break a line of the file, and 0 otherwise.
 """
 
@@ -116,21 +121,34 @@ def preview(
     err: Writer,
     run_ctl: RunCtl,
     *,
-    host: HostAccess | None = None,
+    call: QuestionRun | None = None,
 ) -> int:
-    """Run `pyovn preview`; returns the exit status. `host` recognizes directories and archives."""
+    """Run `pyovn preview`; returns the exit status. `call` gives access to directories and archives."""
     try:
         options, variables, operands = _parse(words)
-        if host is not None and names_zones(_given(words)[0], host):
-            raise OptionError("a preview needs the files or servers of one zone, not a directory or an archive")
-    except OptionError as error:
+        if "--help" in options:
+            out.write(PREVIEW_USAGE)
+            return 0
+        given, _ = _given(words)
+        if call is not None and names_zones(given, call.host):
+            with call.errors():
+                call.take_options(given)
+                call.choose_only_zone("a preview")
+            run_ctl = partial(run_ctl, connect=partial(_connect_to_chosen, call))
+    except CommandError as error:
         err.write(f"pyovn preview: {error}\n")
         return 1
-    if "--help" in options:
-        out.write(PREVIEW_USAGE)
-        return 0
     options = ["--preview=all" if option == "--all" else option for option in options]
     return run_ctl(_named("pyovn preview"), ["--preview", *options, *operands], {**env, **variables})
+
+
+def _connect_to_chosen(call: QuestionRun, target: Target) -> Client:
+    """A client of a database of the zone that `call` has chosen, whatever remote the target names."""
+    from pyovn.cli.copies import ReadOnlyClient
+
+    if target.database == SOUTHBOUND and "sb" not in call.options:
+        raise Unreachable(target.remotes, "the zone has no southbound database")
+    return ReadOnlyClient(call.file(target.database).database, call.remote(target.database))
 
 
 def _known() -> dict[str, bool | None]:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import NoReturn
 
-    from pyovn.cli.client import Client, Switch, Target
+    from pyovn.cli.client import Client, Connect, Switch, Target
     from pyovn.cli.ctl.program import Program
 
 
@@ -113,7 +113,7 @@ def run_as_process(program: Program) -> NoReturn:
     end(run_here(program, words, env))
 
 
-def run_here(program: Program, words: list[str], env: Mapping[str, str]) -> int:
+def run_here(program: Program, words: list[str], env: Mapping[str, str], connect: Connect = connect) -> int:
     """Run a ctl program with the streams, sockets and files of this process; returns the exit status."""
     from pyovn.cli.ctl.session import run
 

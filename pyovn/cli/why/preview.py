@@ -42,6 +42,7 @@ from pyovn.schemas import nb, sb
 Networks: TypeAlias = tuple[ReadNetwork, ReadNetwork]
 """The networks before and after a change."""
 MAX_WIDTH = 150
+MAX_TRAFFIC_LINES = 10
 MORE = "--preview=all"
 SIGNS = {"lost": "-", "gained": "+"}
 NO_HOSTS = "the southbound database (OVN_SB_DB) is unreachable, so all ports are assumed to be on one host"
@@ -211,17 +212,27 @@ def _flow(flow: FlowChange) -> str:
 
 
 def _lines(networks: Networks, rows: list[str], effects: Consequences, more: str) -> Iterator[str]:
-    flows = {kind: [_flow(each) for each in effects.flows if each.change == kind] for kind in SIGNS}
-    yield from _section(f"Rows: {len(rows)}", [_readable(networks, rows)], more)
-    yield from _section(
-        f"Logical flows: {len(flows['gained']):,} gained, {len(flows['lost']):,} lost", list(flows.values()), more
-    )
+    """The report. The effects on traffic come first, and the changed rows and flows after them."""
+    yield from _reachability(effects, more)
+    if effects.behind:
+        receivers = _readable(networks, [each.receiver for each in effects.behind])
+        behind = [replace(each, receiver=receiver) for each, receiver in zip(effects.behind, receivers)]
+        lines = list(traffic_lines(_by_kind(behind), more))
+        yield from _section("Behind load balancers and other addresses:", [lines], more, "")
     if effects.problems:
-        yield from _section(
-            f"New problems: {len(effects.problems)}",
-            [_readable(networks, [each.text for each in effects.problems])],
-            more,
-        )
+        problems = _readable(networks, [each.text for each in effects.problems])
+        yield from _section(f"New problems: {len(problems)}", [problems], more)
+    if effects.dependencies:
+        yield from _section("Requirements outside the databases:", [_needs(networks, effects.dependencies)], more)
+
+    yield from _section(f"Rows: {len(rows)}", [_readable(networks, rows)], more)
+    flows = {kind: [_flow(each) for each in effects.flows if each.change == kind] for kind in SIGNS}
+    title = f"Logical flows: {len(flows['gained']):,} gained, {len(flows['lost']):,} lost"
+    yield from _section(title, list(flows.values()), more)
+    yield from limit_lines("Not examined", effects.not_examined)
+
+
+def _reachability(effects: Consequences, more: str) -> Iterator[str]:
     kinds = _by_kind(effects.reachability)
     sums = [f"{kind} for {counted(sum(line.pairs for line in lines), 'pair')}" for kind, lines in kinds.items()]
     if sums:
@@ -233,17 +244,22 @@ def _lines(networks: Networks, rows: list[str], effects: Consequences, more: str
     else:
         summary = "unknown"
     yield f"Reachability: {summary}"
-    yield from traffic_lines(kinds, more)
+    shown = _first_lines(kinds) if more else kinds
+    yield from traffic_lines(shown, more)
+    hidden = [line for kind, lines in kinds.items() for line in lines[len(shown[kind]) :]]
+    if hidden:
+        yield f"  … and {counted(sum(line.pairs for line in hidden), 'more pair')}; {more} shows them"
     yield from (f"  {text[0].upper()}{text[1:]}{f'; {more} follows all' if more else ''}." for text in effects.left_out)
-    if effects.behind:
-        receivers = _readable(networks, [each.receiver for each in effects.behind])
-        behind = [replace(each, receiver=receiver) for each, receiver in zip(effects.behind, receivers)]
-        yield from _section(
-            "Behind load balancers and other addresses:", [list(traffic_lines(_by_kind(behind), more))], more, ""
-        )
-    if effects.dependencies:
-        yield from _section("Requirements outside the databases:", [_needs(networks, effects.dependencies)], more)
-    yield from limit_lines("Not examined", effects.not_examined)
+
+
+def _first_lines(kinds: dict[str, list[TrafficLine]]) -> dict[str, list[TrafficLine]]:
+    """The first line of each label, and further lines of the first labels until there are `MAX_TRAFFIC_LINES`."""
+    room = max(0, MAX_TRAFFIC_LINES - len(kinds))
+    shown = {}
+    for kind, lines in kinds.items():
+        shown[kind] = lines[: 1 + room]
+        room -= len(shown[kind]) - 1
+    return shown
 
 
 def _by_kind(changes: Sequence[TrafficChange]) -> dict[str, list[TrafficLine]]:

@@ -10,7 +10,7 @@ from functools import partial
 
 from pyovn.cli import inspection
 from pyovn.command_io.ctl import run_here
-from pyovn.programs.subcommands.why import ThisHost, question_run
+from pyovn.programs.subcommands.why import question_run
 
 INTERRUPTED = 130
 
@@ -22,7 +22,7 @@ def problems(words: list[str]) -> int:
 
 def preview(words: list[str]) -> int:
     """Run `pyovn preview`; returns the exit status."""
-    return _run(partial(inspection.preview, host=ThisHost()), words)
+    return _run(partial(inspection.preview, call=question_run()), words)
 
 
 def _run(command: Callable[..., int], words: list[str]) -> int:
