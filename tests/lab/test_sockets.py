@@ -119,6 +119,22 @@ def test_database_in_the_options_variable_is_not_used(ovn, ovn_sockets, monkeypa
     assert ovn.must("node1", f"ovn-{tool} get {table} . external_ids:a external_ids:b") == '"1"\n"2"\n'
 
 
+@pytest.mark.parametrize(
+    ("options", "kept"),
+    [
+        ("--format=json --dry-run", "--format=json --dry-run"),
+        ("--db=tcp:192.0.2.1:6641", ""),
+        ("--bare\t--db  unix:a -u /run/b.ctl --no-leader-only", "--bare --no-leader-only"),
+        ("--unixctl=/run/b.ctl -t 5 -u/run/c.ctl --db=unix:d --data=bare", "-t 5 --data=bare"),
+    ],
+)
+def test_environment_keeps_the_options_that_name_no_database(ovn_sockets, monkeypatch, options, kept):
+    monkeypatch.setenv("OVN_NBCTL_OPTIONS", options)
+    assert ovn_sockets.environment()["OVN_NBCTL_OPTIONS"] == kept
+    script = f"set -eu; . {ovn_sockets.directory}/env; printenv OVN_NBCTL_OPTIONS"
+    assert subprocess.check_output(["sh", "-c", script], text=True) == f"{kept}\n"
+
+
 def test_environment_hides_the_database_files_of_another_cloud(ovn_sockets, monkeypatch, tmp_path):
     for name in ("OVS_DBDIR", "OVN_DBDIR"):
         monkeypatch.setenv(name, str(tmp_path))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import os
+import re
 import shlex
 import socket
 import threading
@@ -40,16 +41,19 @@ IC_SOUTHBOUND = "ovn_ic_sb_db.sock"
 MISLEADING = (
     "OVN_NB_DAEMON",
     "OVN_SB_DAEMON",
-    "OVN_NBCTL_OPTIONS",
-    "OVN_SBCTL_OPTIONS",
     "OVN_IC_NB_DB",
     "OVN_IC_SB_DB",
     # These are for upstream's ovn-brctl, which spells them so.
     "OVN_BR_DB",
     "OVN_PR_DAEMON",
-    "OVN_brctl_OPTIONS",
 )
 """Variables with which the user's shell may direct the commands to a real cloud."""
+OPTION_VARIABLES = ("OVN_NBCTL_OPTIONS", "OVN_SBCTL_OPTIONS", "OVN_brctl_OPTIONS")
+MISLEADING_OPTION = r" (--db|--un[a-z]*|-u)[= ]?[^ ]*"
+"""An option in one of these variables that names a database or a daemon, with its value and the space before it.
+
+Both Python and `sed -E` understand this expression.
+"""
 STOPPING_S = 60.0
 MAX_BRIDGE_NAME = 80
 """A socket with a longer name cannot be bound, not even through a short alias of its directory."""
@@ -98,6 +102,9 @@ class Sockets:
         if host not in self._variables:
             raise Mistake(f"there is no host {host}; the hosts are {', '.join(self._variables)}")
         inherited = {name: value for name, value in os.environ.items() if name not in MISLEADING}
+        for name in inherited.keys() & OPTION_VARIABLES:
+            options = "".join(f" {word}" for word in inherited[name].split())
+            inherited[name] = re.sub(MISLEADING_OPTION, "", options).strip()
         return inherited | self._variables[host]
 
 
@@ -268,6 +275,9 @@ class LabSockets:
 
     def _write_script(self, file: Path, variables: dict[str, str]) -> None:
         lines = [f"unset {' '.join(MISLEADING)}\n"]
+        removal = f"tr -s ' \\t\\n' ' ' | sed -E 's/{MISLEADING_OPTION}//g; s/^ +| +$//g'"
+        for name in OPTION_VARIABLES:
+            lines.append(f"""[ -z "${{{name}-}}" ] || {name}=$(printf ' %s' "${name}" | {removal})\n""")
         lines += (f"export {name}={shlex.quote(value)}\n" for name, value in variables.items())
         script = "".join(lines)
         if self._scripts.get(file) != script:
