@@ -13,6 +13,7 @@ import signal
 import socket
 import struct
 import time
+from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from typing import Any, NamedTuple
 
@@ -41,8 +42,9 @@ class Answer(NamedTuple):
 class RemotePrompt:
     """The prompt of the lab in a directory. Its methods raise `LabGone`."""
 
-    def __init__(self, directory: str, timeout_s: float) -> None:
+    def __init__(self, directory: str, timeout_s: float, write_file: Callable[..., None] = write_copy) -> None:
         self._directory = directory
+        self._write_file = write_file
         self._timeout_s = timeout_s
 
     def introduction(self) -> str:
@@ -58,7 +60,7 @@ class RemotePrompt:
         is_private = reply.get("private", True)
         for name, content in reply["files"].items():
             try:
-                write_copy(os.path.expanduser(name), base64.b64decode(content), is_private=is_private)
+                self._write_file(name, base64.b64decode(content), is_private=is_private)
             except OSError as error:
                 return Answer("", f"{name}: {error.strerror}\n", 1)
         return Answer(reply["out"], reply["err"], reply["status"])

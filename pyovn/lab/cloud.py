@@ -89,6 +89,10 @@ class Cloud(LabSite):
     def northbound(self) -> Database:
         """The present northbound database, which must only be read."""
 
+    @abstractmethod
+    def obstacle_on(self, host: str) -> str:
+        """Why a host cannot bind a port now; empty if it can."""
+
     def _has_northbound(self) -> bool:
         """False while a network that is built node by node has no central node."""
         return True
@@ -368,7 +372,8 @@ class Cloud(LabSite):
 
         A new port gets `address`, by default the next free address of each subnet. On an existing port, the VM takes
         its addresses from the port or by DHCP, unless `address` is given. `host` defaults to the port's requested
-        chassis, or else to the host with the fewest VMs. With an `image`, a real network starts a container.
+        chassis, or else to the host with the fewest VMs among those that work and reach the switch's physical network.
+        With an `image`, a real network starts a container.
         """
         if port:
             return self._vm_on_port(
@@ -378,7 +383,7 @@ class Cloud(LabSite):
             raise Mistake(f"VM {name} needs a switch, or an existing port")
         logical_switch = self.find_switch(switch)
         self._check_new_name(name, nb.LogicalSwitchPort, f"choose another name, or start the VM on it with port={name}")
-        host = self._choose_host(host)
+        host = self._choose_host(host, logical_switch)
         if name in self.vms and self.vms[name].host == host:
             raise Refused(f"{name} exists already on {host}; choose another name")
         # A VM keeps its addresses when its port is deleted.
@@ -411,9 +416,29 @@ class Cloud(LabSite):
     def _is_ambiguous(self, switch: LabSwitch) -> bool:
         return len(rows_with(self.northbound(), nb.LogicalSwitch, "name", switch.name)) != 1
 
-    def _choose_host(self, host: str) -> str:
+    def _loads(self) -> Counter[str]:
+        """The number of VMs on each host."""
         loads = Counter(vm.host for vm in self.vms.values())
-        host = host or min(self.hosts_for_vms(), key=lambda name: (name in self.stopped, loads[name]))
+        loads.update(host for _, host, _ in self.dormant_vms())
+        return loads
+
+    def _best_host(self, switch: LabSwitch, candidates: Iterable[str], loads: Counter[str]) -> str:
+        """The working candidate with the fewest VMs that has the switch's physical network; empty if there is none."""
+        network = switch.physical_network
+        for host in sorted(candidates, key=loads.__getitem__):
+            if self.obstacle_on(host):
+                continue
+            if not network or network in self.bridge_mappings(host):
+                return host
+        return ""
+
+    def _choose_host(self, host: str, switch: LabSwitch) -> str:
+        """The host for a VM that starts. `host` is the user's choice, if any."""
+        if not host:
+            loads = self._loads()
+            host = self._best_host(switch, self.hosts_for_vms(), loads)
+            # A VM may start before its network works.
+            host = host or min(self.hosts_for_vms(), key=lambda name: (name in self.stopped, loads[name]))
         self.check_host(host)
         if host in self.stopped:
             raise Refused(f"host {host} is off; start it, or choose another")
@@ -462,16 +487,17 @@ class Cloud(LabSite):
                     f"port {port.name} is nested in the VM {parent.name}, which is on {parent.host}; leave the host out"
                 )
             return parent.host
+        switch = self.switch_with(port.name)
         requested = self.requested_hosts(port)
         if not requested:
-            return self._choose_host(host)
+            return self._choose_host(host, switch)
         host = host or requested[0]
         if host not in requested or not self.is_host(host):
             remedy = (
                 f"set its options:requested-chassis to one of {listed(self.hosts_for_vms())}, and start the VM there"
             )
             raise Mistake(f"port {port.name} can be bound only on {' or '.join(requested)}; {remedy}")
-        return self._choose_host(host)
+        return self._choose_host(host, switch)
 
     def requested_hosts(self, port: nb.LogicalSwitchPort) -> list[str]:
         """The hosts that a port's `requested-chassis` names. During a migration, the second one is the target."""

@@ -52,10 +52,6 @@ class Compute(Cloud):
         """Start a host or daemon. For a whole host, call `_update_interfaces` before ovn-controller runs."""
 
     @abstractmethod
-    def obstacle_on(self, host: str) -> str:
-        """Why a host cannot bind a port now; empty if it can."""
-
-    @abstractmethod
     def _check_movable(self, vms: Sequence[Vm]) -> None:
         """Raise `Mistake` unless `_hand_over` can move these VMs."""
 
@@ -289,11 +285,11 @@ class Compute(Cloud):
         ports = {vm: self._port_of(vm) for vm in self._residents_of(host)}
         names = {vm.name for vm in ports}
         vms = [vm for vm, port in ports.items() if port is not None and not port.type and not port.parent_name]
-        loads = Counter(vm.host for vm in self.vms.values())
-        loads.update(its_host for _, its_host, _ in self.dormant_vms())
+        candidates = [to] if to else [other for other in self.hosts_for_vms() if other != host]
+        loads = self._loads()
         targets = {}
         for vm in vms:
-            targets[vm] = self._target_for(vm, [to] if to else sorted(self.hosts_for_vms(), key=loads.__getitem__))
+            targets[vm] = self._target_for(vm, candidates, loads)
             loads[targets[vm]] += 1
         if gateway:
             self.must(host, "pyovn drain")
@@ -308,13 +304,10 @@ class Compute(Cloud):
         """All VMs of a host, including the stopped ones."""
         return [vm for vm in self.vms.values() if vm.host == host]
 
-    def _target_for(self, vm: Vm, candidates: Sequence[str]) -> str:
-        """The first of some hosts that can take a VM."""
+    def _target_for(self, vm: Vm, candidates: Sequence[str], loads: Counter[str]) -> str:
+        if host := self._best_host(vm.switch, candidates, loads):
+            return host
         network = vm.switch.physical_network
-        for host in candidates:
-            if host != vm.host and not self.obstacle_on(host):
-                if not network or network in self.bridge_mappings(host):
-                    return host
         needs = f" and reaches the physical network {network}" if network else ""
         raise Refused(f"{vm.name} needs another host that works{needs}; no VM was moved")
 

@@ -98,9 +98,10 @@ class DryRun(Compute):
         """Only note the VM, because the commands that create its port have not run."""
         request = parse_vm_command(words)
         self._check_machine_name(request.name)
-        host = self._choose_host(request.host)
+        no_switch = self.switch_with("")
+        host = self._choose_host(request.host, no_switch)
         self.lines.append((host, shlex.join(["vm", *words])))
-        self.vms[request.name] = Vm(self, request.name, host, self.switch_with(""), "")
+        self.vms[request.name] = Vm(self, request.name, host, no_switch, "")
         return self.vms[request.name]
 
     def run_vm_action(self, action: str, words: Sequence[str]) -> str:

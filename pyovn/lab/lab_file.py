@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -21,8 +22,8 @@ SUFFIX = ".lab"
 
 
 def load(topology: str | Path) -> Network:
-    """Build the simulated network of a topology file, given as its text or path, or start a saved lab, given as a path
-    that ends in `.lab`. Raises `Mistake` if the file is invalid.
+    """Build the simulated network of a topology file, given as its text or path, or start a saved lab, given as its
+    path. Raises `Mistake` if the file is invalid.
     """
     if is_saved_lab(str(topology)):
         return resume(read_saved(topology))
@@ -41,7 +42,20 @@ def read_saved(path: str | Path) -> SavedLab:
 
 
 def is_saved_lab(path: str) -> bool:
-    return "\n" not in path and path.lower().endswith(SUFFIX)
+    """Whether a path ends in `.lab`, or names a regular file that has a saved lab."""
+    if "\n" in path:
+        return False
+    if path.lower().endswith(SUFFIX):
+        return True
+    if not os.path.isfile(path):
+        return False
+    from pyovn.lab.saved.file import has_saved_lab
+
+    try:
+        with open(path, "rb") as file:
+            return has_saved_lab(file)
+    except OSError:
+        return False
 
 
 def resume(lab: SavedLab, progress: Callable[[str], None] = lambda text: None) -> Network:

@@ -23,18 +23,18 @@ from pyovn.lab.link import describe
 from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.names import OUTSIDE
 from pyovn.lab.network import Network
+from pyovn.lab.ping_all import ping_table
 from pyovn.lab.prompt_words import changes, completions, is_ovn_program, may_change_northbound, with_addresses
 from pyovn.lab.topology_file import SUFFIXES, Topology
 from pyovn.lab.topology_formats import written
 from pyovn.lab.unix.shell import NO_SUCH_PROGRAM, Outcome
-from pyovn.lab.vm import Pinged, Vm
+from pyovn.lab.vm import Vm
 
 STARTING_S = 1.0
 """The seconds that the prompt waits for a real iperf3 server or tcpdump to start."""
 NOTICEABLE_S = 0.1
-MAX_REASONS = 5
 IPERF_PORT = 5299
-LATER_COMMANDS = ("remove", "migrate", "drain")
+LATER_COMMANDS = ("remove", "migrate", "drain", "problems", "preview", "doctor")
 """Earlier releases allowed these names for VMs. Such a VM hides the command."""
 
 
@@ -114,12 +114,16 @@ class Prompt:
         return completions(self.cloud, [*COMMANDS, "exit"], line)
 
     def _dispatch(self, first: str, rest: str) -> Outcome:
-        is_command = first in COMMANDS or is_ovn_program(first)
+        if first.endswith("#") and self.cloud.has(first.removesuffix("#")):
+            # The line was pasted from the manual, with the prompt of a host.
+            return self._run_on(first.removesuffix("#"), rest)
+        is_program = first == "pyovn" or is_ovn_program(first)
+        is_command = first in COMMANDS or is_program
         if first in self.cloud.vms or first in self.cloud.shells() or (not is_command and self.cloud.has(first)):
             return self._run_on(first, rest)
         if first in COMMANDS:
             return COMMANDS[first].run(self, _words(rest))
-        if is_ovn_program(first):
+        if is_program:
             return self._run_on(self.cloud.hosts()[0], f"{first} {rest}")
         fact = (
             f"{first}: not a host, VM or command; the hosts and VMs are {listed(self.cloud.names())}; "
@@ -248,41 +252,7 @@ def add_vm(prompt: Prompt, words: list[str]) -> Outcome:
 
 
 def ping_all(prompt: Prompt, words: list[str]) -> Outcome:
-    """Ping every VM from every other, or only the named ones; prints a table of the results, and the reasons for the
-    first failures.
-    """
-    chosen = [prompt.cloud.find(name) for name in words] or prompt.cloud.running_vms()
-    vms = [vm for vm in chosen if vm.address]
-    if not vms:
-        raise Mistake(
-            "there are no VMs with addresses" + ("; name some, and they start" if prompt.cloud.dormant_vms() else "")
-        )
-    prompt.cloud.catch_up()
-    pings = {(vm, other): _ping(prompt.cloud, vm, other) for vm in vms for other in vms if vm is not other}
-    rows = [["", *(vm.name for vm in vms)]]
-    cells = {pair: "yes" if ping else "no" for pair, ping in pings.items()}
-    for vm in vms:
-        rows.append([vm.name, *(cells.get((vm, other), ".") for other in vms)])
-    width = max(len(cell) for row in rows for cell in row)
-    reasons: dict[str, str] = {}
-    for (vm, other), ping in pings.items():
-        if not ping and len(reasons) < MAX_REASONS:
-            reasons.setdefault(ping.why, f"{vm.name} to {other.name}: {ping.why}")
-    result = f"{sum(map(bool, pings.values()))} of {len(pings)} pairs reach each other"
-    return _printed(
-        [*("  ".join(cell.ljust(width) for cell in row) for row in rows), *reasons.values(), result], int(bool(reasons))
-    )
-
-
-def _ping(cloud: Cloud, source: Vm, target: Vm) -> Pinged:
-    """Ping a VM. Tenants may use the same addresses, so a reply counts only if the request has reached this very VM."""
-    if not isinstance(cloud, Network) or not target.is_running:
-        return source.ping(target, sync=False)
-    with target.capture("icmp4.type == 8 || icmp6.type == 128") as requests:
-        pinged = source.ping(target, sync=False)
-    if pinged and not requests:
-        return Pinged(pinged.sent, 0, f"another machine answers at {target.address}", pinged.text)
-    return pinged
+    return ping_table(prompt.cloud, words)
 
 
 def on_central_node(command: str) -> Callable[[Prompt, list[str]], Outcome]:
@@ -293,6 +263,17 @@ def on_central_node(command: str) -> Callable[[Prompt, list[str]], Outcome]:
         return prompt.cloud.sh(prompt.cloud.hosts()[0], shlex.join(["pyovn", command, *words]))
 
     return run
+
+
+def doctor(prompt: Prompt, words: list[str]) -> Outcome:
+    """Run `pyovn doctor` on the host that the first word names, or else on the central node."""
+    cloud = prompt.cloud
+    if not words or words[0].startswith("-"):
+        words = [cloud.hosts()[0], *words]
+    host, *options = words
+    cloud.check_host(host)
+    cloud.catch_up()
+    return cloud.sh(host, shlex.join(["pyovn", "doctor", *options]))
 
 
 def why(prompt: Prompt, words: list[str]) -> Outcome:
@@ -518,6 +499,11 @@ COMMANDS = {
     "map": PromptCommand("", "show the network in a browser, until the lab ends", show_map),
     "pingall": PromptCommand("[VM...]", "ping between all VMs, or between these", ping_all),
     "why": PromptCommand("VM VM [tcp/PORT]", "show the path between two VMs, or the row that blocks it", why),
+    "problems": PromptCommand("", "list the errors in the configuration", on_central_node("problems")),
+    "preview": PromptCommand(
+        "COMMAND", "show what a command of ovn-nbctl would break: `preview ls-del web`", on_central_node("preview")
+    ),
+    "doctor": PromptCommand("[HOST]", "check the daemons and devices of a host", doctor),
     "tcpdump": PromptCommand(
         "NAME [FILTER]", "show the packets of a VM or host after each line, until `tcpdump off`", tcpdump
     ),

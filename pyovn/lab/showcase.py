@@ -1,4 +1,4 @@
-"""The end of `pyovn demo`: a small network at the lab's prompt, in which a connection is dropped, explained and
+"""The beginning of `pyovn demo`: a small network at the lab's prompt, in which a connection is dropped, explained and
 repaired.
 """
 

@@ -1,4 +1,4 @@
-"""`pyovn demo` prints the differences from the tutorials' output, and ends by showing a network."""
+"""`pyovn demo` shows a network, and then prints the differences from the tutorials' output."""
 
 from __future__ import annotations
 
@@ -11,11 +11,12 @@ from pyovn.lab.unix.shell import Outcome
 from pyovn.programs.subcommands import demo
 
 
-def test_demo_checks_the_tutorials_and_then_shows_a_connection_that_is_dropped_and_repaired(monkeypatch, capsys):
+def test_demo_shows_a_connection_that_is_dropped_and_repaired_and_then_checks_the_tutorials(monkeypatch, capsys):
     monkeypatch.setattr(demo, "PAGES", ("zones",))
     assert demo.main([]) == 0
     printed = capsys.readouterr().out
     assert "\n  Two availability zones\n64 commands on 2 simulated hosts, all as written" in printed
+    assert printed.startswith("A network of four VMs")
     story = (
         "router r1",
         "DHCPACK of 10.0.1.2",
@@ -24,6 +25,7 @@ def test_demo_checks_the_tutorials_and_then_shows_a_connection_that_is_dropped_a
         "no: ACL to-lport 1000",
         "lab> ovn-nbctl acl-add",
         "succeeded",
+        "Five tutorials",
     )
     assert re.search(".*".join(story), printed, re.DOTALL), printed
 

@@ -117,3 +117,19 @@ def test_empty_topology_file_gets_a_warning(tmp_path, capsys):
     (tmp_path / "a.toml").write_text("# nothing yet\n")
     assert main([str(tmp_path / "a.toml"), "-c", "node1 true"]) == 0
     assert "a.toml is empty" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("line", "printed"),
+    [
+        ("problems --json", "["),
+        ("pyovn problems --json", "["),
+        ("preview ls-del db", "Reachability: lost"),
+        ("doctor node2", "passed: switch"),
+        ("doctor", "passed: "),
+        ("node2# hostname", "node2"),
+    ],
+)
+def test_tools_and_pasted_prompts_work_without_a_host_in_front(line, printed):
+    outcome = Prompt(simulated(read(SMALL)), None).run(line)
+    assert (outcome.status, outcome.out[: len(printed)]) == (0, printed), outcome

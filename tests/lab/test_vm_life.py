@@ -196,3 +196,19 @@ def test_save_names_the_settings_of_the_switch_but_no_finished_job(net, line, na
     net.must("node1", line)
     net.wait(5)
     assert not_kept(net) == named
+
+
+def test_drain_spreads_the_vms_over_the_hosts():
+    net = load('hosts = 3\n[switch.web]\nsubnet = "10.0.1.0/24"\n')
+    for name in "abcd":
+        net.vm(name, "web", host="node1")
+    assert sorted(vm.host for vm in net.drain("node1")) == ["node2", "node2", "node3", "node3"]
+
+
+def test_new_vm_gets_a_host_that_works_and_has_its_physical_network():
+    net = load('hosts = 3\n[switch.pub]\nsubnet = "10.0.1.0/24"\n[physical.wire]\nhosts = ["node2", "node3"]\n')
+    net.nbctl("lsp-add-localnet-port", "pub", "uplink", "wire")
+    net.nbctl("lsp-add", "pub", "spare")
+    assert net.vm("a", "pub").host == "node2"
+    net.stop("node3", "ovn-controller")
+    assert net.vm("b", port="spare").host == "node2"

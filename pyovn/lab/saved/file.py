@@ -1,12 +1,13 @@
 """The format of a saved lab. Later releases may add keys, and must read every earlier version.
 
 Most keys are optional, so the types cannot show that one is missing. The key `digest` does: it covers all others,
-whatever their order and spacing. Files of 26.3.10 have none.
+whatever their order, their spacing and the spelling of their numbers. Files of 26.3.10 have none.
 """
 
 from __future__ import annotations
 
 import json
+import re
 from hashlib import sha256
 from io import SEEK_END
 from typing import Annotated, Any, BinaryIO, Literal
@@ -22,6 +23,8 @@ FORMAT = "pyovn lab"
 VERSION = 1
 MAX_BYTES = 1 << 30
 MAX_MACHINES = 2000
+_BEGINNING = re.compile(rb"\s*\{")
+_FORMAT_KEY = re.compile(rb'"format"\s*:\s*"%s"' % FORMAT.encode())
 
 Seconds = Annotated[float, Meta(ge=-LATEST_S, le=LATEST_S)]
 Mtu = Annotated[int, Meta(ge=0, le=1 << 20)]
@@ -198,6 +201,7 @@ class _Header(Struct):
 def encode(lab: SavedLab) -> bytes:
     """Raises `Mistake` if the file would be too large to load."""
     contents = msgspec.json.decode(msgspec.json.encode(lab))
+    contents = _with_floats(contents, msgspec.convert(contents, SavedLab, str_keys=True))
     contents["digest"] = _digest_of(contents)
     data = msgspec.json.format(msgspec.json.encode(contents), indent=1) + b"\n"
     _check_size(len(data))
@@ -208,6 +212,38 @@ def encode(lab: SavedLab) -> bytes:
 def _digest_of(contents: dict[str, Any]) -> str:
     others = {key: value for key, value in contents.items() if key != "digest"}
     return sha256(json.dumps(others, sort_keys=True).encode()).hexdigest()
+
+
+def _with_floats(value: Any, typed: object) -> Any:
+    """A JSON value, with a float wherever its typed form has one. Other JSON tools write 0.0 as 0."""
+    if isinstance(typed, float):
+        return typed
+    if isinstance(value, list) and isinstance(typed, list | tuple):
+        return [_with_floats(item, typed_item) for item, typed_item in zip(value, typed)]
+    if isinstance(value, dict) and isinstance(typed, dict):
+        return {key: _with_floats(item, typed.get(key)) for key, item in value.items()}
+    if isinstance(value, dict):
+        return {key: _with_floats(item, getattr(typed, key, None)) for key, item in value.items()}
+    return value
+
+
+def _has_digest(contents: dict[str, Any], lab: SavedLab, digest: str) -> bool:
+    # 26.3.11 wrote some times as integers, so the file's own spelling counts too.
+    return digest == _digest_of(contents) or digest == _digest_of(_with_floats(contents, lab))
+
+
+def _as_utf8(data: bytes | bytearray) -> bytes | bytearray:
+    """JSON without a byte order mark, in the only encoding that msgspec reads."""
+    encoding = json.detect_encoding(data)
+    return data if encoding == "utf-8" else data.decode(encoding, "replace").encode()
+
+
+def has_saved_lab(file: BinaryIO) -> bool:
+    """Whether a file says that it is a saved lab, even if it is damaged. Other files are not read to their end."""
+    beginning = file.read(4096)
+    if not _BEGINNING.match(_as_utf8(beginning)):
+        return False
+    return _FORMAT_KEY.search(_as_utf8(beginning + file.read(MAX_BYTES))) is not None
 
 
 def read(file: BinaryIO) -> SavedLab:
@@ -237,6 +273,7 @@ def _check_count(lab: SavedLab) -> None:
 
 def decode(data: bytes | bytearray) -> SavedLab:
     """Raises `Mistake` if the data is not a saved lab that this release can read."""
+    data = _as_utf8(data)
     try:
         header = msgspec.json.decode(data, type=_Header)
     except (msgspec.DecodeError, UnicodeError, RecursionError):
@@ -249,10 +286,13 @@ def decode(data: bytes | bytearray) -> SavedLab:
         )
     try:
         lab = msgspec.json.decode(data, type=SavedLab)
-        is_whole = header.digest is None or header.digest == _digest_of(msgspec.json.decode(data))
+        is_whole = header.digest is None or _has_digest(msgspec.json.decode(data), lab, header.digest)
     except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
         raise Mistake(f"the saved lab is damaged: {error}") from None
     _check_count(lab)
     if not is_whole:
-        raise Mistake("the saved lab is damaged: its contents have changed since it was saved")
+        raise Mistake(
+            "the saved lab is damaged: its contents have changed since it was saved; "
+            'if you have edited it on purpose, remove its key "digest"'
+        )
     return lab

@@ -1,5 +1,5 @@
-"""`pyovn demo`: checks the bundled tutorials on hosts that are simulated in this process, and then shows a network at
-work.
+"""`pyovn demo`: shows a network at work, and then checks the bundled tutorials. The hosts are simulated in this
+process.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ from pyovn.programs.subcommands.lab_terminal import has_color, prepare, say
 USAGE = """\
 usage: pyovn demo [-v]
 
-Run five tutorials on simulated hosts, with the code of the real daemons, and check all output.
-Then show a small network, in which a connection is dropped, explained and repaired.
+Show a small network, in which a connection is dropped, explained and repaired.
+Then run five tutorials on simulated hosts, with the code of the real daemons, and check all output.
 
   -v, --verbose  show every command of the tutorials with its output
   -h, --help     display this help message
@@ -31,6 +31,8 @@ Then show a small network, in which a connection is dropped, explained and repai
 NEXT = """
 What next?
   pyovn lab                       a prompt on such a network: `vm1 ping db2`, `why vm1 db2`, `map`, `help`
+  pyovn map --nb="$(pyovn sample broken-openstack)"
+                                  the map of a small real OpenStack, with its faults
   pyovn demo --verbose            the tutorials with every command and its output
   pyovn lab PAGE.md               run the commands of a saved tutorial or blog post
   pyovn why --help                ask the same question about an existing OVN
@@ -50,7 +52,7 @@ def main(words: Sequence[str]) -> int:
         return 2
     prepare()
     try:
-        results = _play_all(verbose=bool(words)), _show_network()
+        results = _show_network(), _play_all(verbose=bool(words))
     except KeyboardInterrupt:
         return 1
     say(NEXT)
@@ -66,7 +68,7 @@ def _play_all(*, verbose: bool) -> bool:
 
     sites = PageSites(new_network)
     reports = [Report(name, read_page(load(name))) for name in PAGES]
-    say("Five tutorials run on simulated hosts, with the code of the real daemons:\n")
+    say("\nFive tutorials run on simulated hosts, with the code of the real daemons:\n")
     for report in reports:
         page = report.page
         say(f"  {page.text.splitlines()[0].lstrip('# ')}\n")
@@ -86,9 +88,11 @@ def _play_all(*, verbose: bool) -> bool:
 
 
 def _show_network() -> bool:
+    separator = ""
     for step in showcase():
         if step.caption:
-            say(f"\n{step.caption}:\n\n")
+            say(f"{separator}{step.caption}:\n\n")
+            separator = "\n"
         say(indent(f"lab> {step.line}\n{step.outcome.out}{step.outcome.err}", "  "))
         if not step.is_as_expected:
             say(f"This command should have {'succeeded' if step.should_succeed else 'failed'}.\n")

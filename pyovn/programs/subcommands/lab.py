@@ -118,7 +118,7 @@ def _check(options: Options) -> None:
 
 
 def _run_here(options: Options, files: Sequence[str]) -> int:
-    from pyovn.lab.lab_file import SUFFIX as SAVED_SUFFIX
+    from pyovn.lab.lab_file import is_saved_lab
     from pyovn.lab.topology_file import SMALL, SUFFIXES
     from pyovn.lab.topology_formats import parse, written
     from pyovn.programs.subcommands.lab_pages import play_pages
@@ -128,7 +128,8 @@ def _run_here(options: Options, files: Sequence[str]) -> int:
         say(written(parse(SMALL)[0], as_yaml=options.last("example", "") == "yaml"))
         return 0
     wants_network = any(name in options for name in ("command", "nb", "serve"))
-    if files and not wants_network and not any(file.lower().endswith((*SUFFIXES, SAVED_SUFFIX)) for file in files):
+    names_network = any(file.lower().endswith(SUFFIXES) or is_saved_lab(file) for file in files)
+    if files and not wants_network and not names_network:
         return play_pages(files, options)
     start = _source(options, files)
     if "serve" in options:

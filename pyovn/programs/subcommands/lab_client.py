@@ -11,6 +11,7 @@ from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Options
 from pyovn.command_io.remote_prompt import LabGone, RemotePrompt
 from pyovn.programs.subcommands.lab_lines import read_lines
+from pyovn.programs.subcommands.lab_output import write_output
 from pyovn.programs.subcommands.lab_terminal import refuse
 
 TIMEOUT_S = 300.0
@@ -19,7 +20,7 @@ MAX_TIMEOUT_S = 86400.0
 
 def visit(options: Options) -> int:
     """Run lines in the lab that `--at` names, and stop it if asked to. Returns the exit status."""
-    prompt = RemotePrompt(options.last("at", ""), _timeout_of(options))
+    prompt = RemotePrompt(options.last("at", ""), _timeout_of(options), write_output)
     try:
         status = 0
         if "command" in options or "stop" not in options:

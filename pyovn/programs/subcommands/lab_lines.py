@@ -7,15 +7,20 @@ from __future__ import annotations
 
 import json
 import sys
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
 from pyovn.cli.options import Options
-from pyovn.programs.subcommands.lab_terminal import say
+from pyovn.programs.subcommands.lab_terminal import refuse, say
 
 HISTORY = ".pyovn_history"
 EXIT = ("exit", "quit")
+
+
+class _UnreadableInput(Exception):
+    """The standard input is not text."""
 
 
 class Result(Protocol):
@@ -45,13 +50,35 @@ def read_lines(prompt: LinePrompt, options: Options) -> int:
     """Run the lines from -c or the standard input, or prompt for them on a terminal. Returns the last exit status."""
     if "command" not in options and sys.stdin.isatty():
         return _ask(prompt, options)
+    try:
+        return _run_lines(prompt, options.all("command") or _input_lines(), options)
+    except _UnreadableInput as error:
+        return refuse(f"the standard input: {error}")
+
+
+def _run_lines(prompt: LinePrompt, lines: Iterable[str], options: Options) -> int:
     status = 0
-    for line in map(str.strip, options.all("command") or sys.stdin):
+    for line in map(str.strip, lines):
         if line in EXIT:
             break
         if line and not line.startswith("#"):
             status = run_line(prompt, line, options)
     return status
+
+
+def _input_lines() -> Iterator[str]:
+    """The lines of the standard input, decoded as all files of the lab are. Each is given as soon as it has arrived."""
+    from pyovn.lab.page.encoding import MAX_BYTES, PageError, decode
+
+    while data := sys.stdin.buffer.readline(MAX_BYTES + 1):
+        # In UTF-16 and UTF-32, the byte of a newline does not end a line. Such text has NUL bytes.
+        if b"\0" in data:
+            data += sys.stdin.buffer.read(MAX_BYTES)
+        try:
+            text = decode(data)
+        except PageError as error:
+            raise _UnreadableInput(error) from None
+        yield from text.split("\n")
 
 
 def run_line(prompt: LinePrompt, line: str, options: Options) -> int:

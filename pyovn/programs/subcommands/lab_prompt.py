@@ -4,7 +4,6 @@ input.
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Callable
 from contextlib import closing, suppress
@@ -25,9 +24,9 @@ from pyovn.lab.topology_file import SMALL, Topology, build, read
 from pyovn.lab.topology_formats import written
 from pyovn.lab.unix.shell import Outcome
 from pyovn.programs.subcommands.lab_lines import read_lines
+from pyovn.programs.subcommands.lab_output import write_output
 from pyovn.programs.subcommands.lab_pages import LIMITS, load
 from pyovn.programs.subcommands.lab_terminal import agrees, progress, refuse
-from pyovn.runtime.io.private_files import write_copy
 
 if TYPE_CHECKING:
     from pyovn.programs.subcommands.lab_map import LabMap
@@ -130,6 +129,6 @@ class MappedPrompt(Prompt):
 
 def write_file(cloud: Compute, name: str, data: bytes) -> None:
     try:
-        write_copy(os.path.expanduser(name), data, is_private=has_private_data(cloud))
+        write_output(name, data, is_private=has_private_data(cloud))
     except OSError as error:
         raise Mistake(f"{name}: {error.strerror}") from None
