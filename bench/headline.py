@@ -137,7 +137,7 @@ TABLES = {
             "a host gets its first VM, ms": "A host gets its first VM (ms of CPU)",
             "a tenant is added, ms": "A tenant is added (ms of CPU)",
             "a MAC binding in a flood, ms": "A MAC binding in a flood (ms of CPU)",
-            "the longest silence during changes, s": "Longest silence during these changes (s of CPU)",
+            "the longest silence during changes, s": "Longest latency during these changes (s of CPU)",
         },
         keeps_databases=True,
     ),
@@ -228,11 +228,11 @@ TABLES = {
     ),
 }
 IN_README = (
-    ("One TCP stream on one host, eBPF against Linux routing (Gbit/s)", "one-host", "tcp", "higher"),
-    ("A cache miss in a burst of packets, against Open vSwitch (µs of CPU)", "slow-path", MISS, "lower"),
-    ("Compiling 1,000 tenants, against OVN (s)", "cloud", COMPILATION, "lower"),
+    ("Throughput of one TCP stream on one host, on eBPF (Gbit/s)", "one-host", "tcp", "Linux routing"),
+    ("CPU time for a cache miss in a burst of packets (µs)", "slow-path", MISS, "Open vSwitch"),
+    ("Time to compile 1,000 tenants (s)", "cloud", COMPILATION, "OVN"),
 )
-"""The title, table, row and better direction of each figure. The README shows the table's first two columns."""
+"""The title, table, row and peer of each figure. The README shows the table's first two columns."""
 
 
 def output_of(*command: str | Path) -> str:
@@ -281,10 +281,10 @@ def caption(command: str, rounds: int, machine: str) -> str:
 
 def readme_table(results: dict[str, list[Any]]) -> str:
     rows = []
-    for title, name, row, better in IN_README:
+    for title, name, row, peer in IN_README:
         cells = [values(TABLES[name], results[name], row, column) for column in TABLES[name].columns]
-        rows.append([title, number(median(cells[0])), number(median(cells[1])), better])
-    return markdown(["", f"pyovn {__version__}", "Peer", "Better is"], rows)
+        rows.append([title, number(median(cells[0])), f"{peer}: {number(median(cells[1]))}"])
+    return markdown(["", f"pyovn {__version__}", "Compared with"], rows)
 
 
 def replace_table(page: Path, name: str, text: str) -> None:

@@ -1,21 +1,22 @@
 """The pages about clouds, on the recorded databases of a real Neutron and a real ovn-kubernetes.
 
-The clouds' own software does not run here, so the tests write the rows that it would write. The printed `openstack` and
-`kubectl` commands run in tests/clouds/.
+Each example runs on the sample that the page names, with only the steps that the page shows. The printed `openstack`
+and `kubectl` commands run in tests/clouds/.
 """
 
-import gzip
+import re
 from configparser import ConfigParser
 from types import SimpleNamespace
 
 import pytest
 
+from pyovn.lab.prompt import Prompt
 from pyovn.samples import SAMPLES
 from tests.clouds.openstack import services
 from tests.clouds.ovn import CENTRAL
-from tests.docs.pages import blocks
-from tests.docs.reader import Reader
-from tests.docs.steps import play
+from tests.docs.pages import ROOT, blocks
+from tests.docs.reader import Reader, on_own_machine
+from tests.docs.steps import LAB_PROMPT, play, steps
 from tests.lab.copies import copy_of, passes
 
 pytestmark = pytest.mark.long
@@ -25,68 +26,43 @@ KUBERNETES = "docs/guides/kubernetes.md"
 NEUTRON = "docs/guides/neutron.md"
 NEUTRON_DATABASES = SAMPLES["openstack"]
 NODES_DATABASES = SAMPLES["kubernetes"]
-H1 = "h1.cloud.test"
-H3 = "h3.cloud.test"
+BROKEN_DATABASES = SAMPLES["broken-openstack"]
 DB1 = "bca06973-b3b6-4be4-b2fe-8eda8e12e3d0"
-APP1 = "3edf90c3-d329-4d7e-a7bb-229a8d0b3e85"
-METADATA_PORT = "35505a9f-1ada-4209-ab06-7a5ac95bf700"
-WEB_GROUP = "pg_03a23e0c_e79a_44f0_ad77_e50947c1dfb8"
-
-
-@pytest.fixture
-def reader(tmp_path):
-    """A reader at a running copy of the OpenStack, whose hosts reach both databases."""
-    net = copy_of(NEUTRON_DATABASES)
-    for name in ("web1", "web3", "app1", "db1"):
-        net.find(name)
-    return Reader(net, tmp_path)
-
-
-def set_on_host(net, host, setting):
-    net.must(host, f"ovs-vsctl set Open_vSwitch . external_ids:{setting}")
-    net.sync()
+WAITED = re.compile(r"^note: .* have passed while the lab waited .*\n", re.M)
 
 
 @pytest.mark.essential
-def test_each_fault_of_the_openstack_guide_is_found_and_repaired(reader):
-    net = reader.net
-    options = net.nbctl("get", "Logical_Switch_Port", DB1, "dhcpv4_options").strip()
-    of_subnet = net.nbctl("--bare", "--columns=_uuid", "find", "DHCP_Options", "cidr=10.0.2.0/24").split()
-    settings = {row: net.nbctl("get", "DHCP_Options", row, "options").strip() for row in of_subnet}
-    for row in of_subnet:
-        net.nbctl("clear", "DHCP_Options", row, "options")
-    net.nbctl("--wait=hv", "clear", "Logical_Switch_Port", DB1, "dhcpv4_options")
-    play(reader, OPENSTACK, "An instance gets no address")
-    for row in of_subnet:
-        net.nbctl("set", "DHCP_Options", row, f"options={settings[row]}")
-    net.nbctl("--wait=hv", "lsp-set-dhcpv4-options", DB1, options)
-    net.must(H3, "pyovn why --probe db1 dhcp")
+def test_openstack_guide_can_be_pasted_into_the_lab_of_its_sample():
+    net = copy_of(BROKEN_DATABASES)
+    prompt = Prompt(net, None)
 
-    play(reader, OPENSTACK, "An instance gets no metadata")
-    interface = f"type=internal external_ids:iface-id={METADATA_PORT}"
-    net.must(H1, f"ovs-vsctl add-port br-int proxy -- set Interface proxy {interface}; ip link set proxy up")
-    net.must(H1, "pyovn why web1 metadata")
+    def paste(step):
+        outcome = prompt.run(step.command if step.host == LAB_PROMPT else f"{step.host}# {step.command}")
+        return WAITED.sub("", outcome.err) + outcome.out
 
-    set_on_host(net, H1, "ovn-bridge-mappings=pubilc:br-ex")
-    assert not passes(net, "internet", "172.24.4.148", "tcp/80")
-    play(reader, OPENSTACK, "A floating IP does not answer")
+    play(paste, OPENSTACK)
     assert passes(net, "internet", "172.24.4.148", "tcp/80")
 
+
+@pytest.mark.essential
+@pytest.mark.parametrize(
+    "heading", ["An instance gets no address", "A floating IP does not answer", "A port is blocked"]
+)
+def test_files_of_the_sample_give_the_first_answers_of_the_openstack_guide(tmp_path, heading):
+    step = steps(OPENSTACK, heading)[0]
+    step.check(on_own_machine(tmp_path, f'{step.command} --nb="$(pyovn sample broken-openstack)"').stdout)
+
+
+def test_packets_confirm_the_faults_of_the_sample():
+    net = copy_of(BROKEN_DATABASES)
+    assert passes(net, "web1", "10.0.2.220", "tcp/5432")
     assert not passes(net, "app1", "10.0.2.220", "tcp/5432")
-    play(reader, OPENSTACK, "A port is blocked")
-    net.nbctl(*f"--wait=hv --id=@p get Logical_Switch_Port {APP1} -- add Port_Group {WEB_GROUP} ports @p".split())
-
-    net.cable(H3, "mtu=1450")
-    play(reader, OPENSTACK, "Large packets hang")
-    net.cable(H3, "mtu=0")
-
-    set_on_host(net, H3, "hostname=h3")
-    assert not passes(net, "app1", "10.0.2.220", "tcp/5432")
-    play(reader, OPENSTACK, "Everything on one host fails", "Check the result")
-    assert passes(net, "app1", "10.0.2.220", "tcp/5432")
+    assert not passes(net, "internet", "172.24.4.148", "tcp/80")
+    assert net.sh("h3.cloud.test", "pyovn why --probe db1 dhcp").status == 1
 
 
-def test_pages_about_the_healthy_openstack_show_real_output(reader):
+def test_pages_about_the_healthy_openstack_show_real_output(tmp_path):
+    reader = Reader(copy_of(NEUTRON_DATABASES), tmp_path)
     play(reader, "docs/guides/diagnose.md", "Take a copy", "Look around", "Ask a first question")
     play(reader, "docs/reference/clouds.md")
     play(reader, NEUTRON, "Check the result")
@@ -101,21 +77,11 @@ def test_readme_shows_a_real_failover(tmp_path):
     play(Reader(copy_of(NEUTRON_DATABASES), tmp_path), "README.md", "Rehearse in a copy")
 
 
-def collect(directory):
-    """Write the nodes' databases under the names that the manual's script gives them."""
-    directory.mkdir()
-    for node in ("n1", "n2"):
-        for database in ("nb", "sb"):
-            recorded = NODES_DATABASES / f"{node}-ovn{database}_db.db.gz"
-            (directory / f"ovnkube-node-{node}_{database}db").write_bytes(gzip.decompress(recorded.read_bytes()))
-
-
 def test_pages_about_kubernetes_show_real_output(tmp_path):
-    collect(tmp_path / "zones")
-    net = copy_of(f"{NODES_DATABASES}#n1-ovn")
-    net.find("shop/client-n1")
-    net.stop("n1", "ovn-controller")
-    reader = Reader(net, tmp_path)
+    copying = 'cp -r "$(pyovn sample kubernetes)" zones'
+    assert f"`{copying}`" in (ROOT / KUBERNETES).read_text()
+    assert on_own_machine(tmp_path, copying).returncode == 0
+    reader = Reader(copy_of(f"{tmp_path}/zones#n1"), tmp_path)
     play(
         reader,
         KUBERNETES,

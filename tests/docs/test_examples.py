@@ -17,9 +17,10 @@ def net():
     return load(ROOT / "docs/example.toml")
 
 
-def test_readme_command_prints_the_answer_that_the_readme_shows():
-    (step,) = steps("README.md", "Ask why")
-    done = on_own_machine(ROOT, step.command.removeprefix(".venv/bin/"))
+@pytest.mark.parametrize("heading", ["Look at a real cloud", "Simulate a network"])
+def test_readme_command_prints_the_answer_that_the_readme_shows(heading):
+    (step,) = steps("README.md", heading)
+    done = on_own_machine(ROOT, step.command.replace(".venv/bin/", ""))
     assert done.returncode == 1, done
     step.check(done.stdout)
 
@@ -92,7 +93,6 @@ def test_observe_page_shows_a_connection_and_a_drop(net):
 
 
 def test_readme_probe_finds_the_small_mtu(net, tmp_path):
-    net.cable("node2", "mtu=1500")
     play(Reader(net, tmp_path), "README.md", "Send a real packet")
 
 
