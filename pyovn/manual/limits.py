@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.manual import features
 from pyovn.manual.page import Entry, Heading, Page, Paragraph
 
 _PARTS = (
@@ -249,4 +250,6 @@ _PARTS = (
 
 def page() -> Page:
     """pyovn-limits(7)."""
-    return Page("pyovn-limits", 7, "the rarer limits of the diagnostic commands", _PARTS)
+    return Page(
+        "pyovn-limits", 7, "the rarer limits of the tools, the lab and the gateways", (*_PARTS, *features.LIMITS)
+    )

@@ -16,7 +16,7 @@ from pyovn.cli.options import Option
 from pyovn.cli.ovsdb_client.commands import HELP as CLIENT_COMMANDS
 from pyovn.cli.why import ask, check, outside
 from pyovn.daemons.real.program import Program, shared_options, shown
-from pyovn.manual import management
+from pyovn.manual import features, management
 from pyovn.manual.page import Entry, Example, Heading, Page, Paragraph, Part
 from pyovn.programs import (
     ovn_central,
@@ -140,7 +140,7 @@ def pages() -> Iterator[Page]:
     yield Page(
         "pyovn-observe", 1, "prints a host's drops and new connections as they happen", (Example(observe.USAGE),)
     )
-    yield Page("pyovn-traffic", 1, "prints a host's traffic counters", (Example(traffic.USAGE),))
+    yield Page("pyovn-traffic", 1, "prints a host's traffic counters", (Example(traffic.USAGE), *features.TRAFFIC))
     yield Page(
         "pyovn-metrics",
         1,
@@ -152,7 +152,7 @@ def pages() -> Iterator[Page]:
     yield Page(
         "ovn-ctl", 8, "starts, stops and watches the daemons of a central node or host", (Example(ovn_ctl.HELP),)
     )
-    yield Page("ovn-cni", 8, "attaches containers to logical switches", (Example(plugin.USAGE),))
+    yield Page("ovn-cni", 8, "attaches containers to logical switches", (Example(plugin.USAGE), *features.CNI))
     yield Page("ovs-docker", 8, "connects running containers to bridges", (Example(ovs_docker.USAGE),))
     yield Page("ovs-dpctl", 8, "shows and changes the datapath", (Example(ovs_dpctl.USAGE),))
     yield Page("ovs-tcpdump", 8, "shows the packets of a switch port", (Example(ovs_tcpdump.USAGE),))

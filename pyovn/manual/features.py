@@ -1,0 +1,140 @@
+"""The special cases of features whose guides show only the usual use. Other modules add them to their pages."""
+
+from __future__ import annotations
+
+from pyovn.manual.page import Entry, Heading, Paragraph
+
+TRAFFIC = (
+    Heading("PORTS"),
+    Paragraph("""VMs, containers and local ports such as Neutron's metadata port have counters. A virtual port's
+        packets count for its parent."""),
+    Paragraph("""A `localnet` port has counters too. There, `in` means from the physical network, and each host
+        counts the broadcasts that it receives."""),
+    Paragraph("""During a live migration, packets for the VM can be delivered on both hosts. Each copy counts."""),
+    Heading("GATEWAY PORTS AND FLOATING IPS"),
+    Paragraph("""The gateway ports are the distributed gateway ports and the ports of gateway routers, if their
+        switch has a `localnet` port."""),
+    Paragraph("""With `gateway_mtu`, the router's "packet too big" errors count as `in` too. Upstream's userspace
+        switch then also counts the router's own packets two or four times."""),
+    Paragraph("""A floating IP is a NAT rule of the type `dnat_and_snat`. SNAT rules and port forwardings have no
+        bytes of their own; their packets count for the gateway port."""),
+    Paragraph("""On a gateway router, which has `options:chassis`, only a stateless floating IP has the direction
+        `out`. The flows cannot tell the replies of the others apart."""),
+    Paragraph("""A packet from a VM to a floating IP or VIP of its own router can turn around at the gateway port.
+        It then counts as `in` there, but not as `out`."""),
+    Paragraph("""If the VM is also a backend of the router's load balancer, its packets from the backend's L4 port
+        do not count for its floating IP."""),
+    Paragraph("""`out` includes the packets that a rule's `match`, `allowed_ext_ips` or `exempted_ext_ips` leaves
+        untranslated."""),
+    Paragraph("""Connection tracking can join fragments, which then count as one packet."""),
+    Heading("LOAD BALANCERS"),
+    Paragraph("""A switch's load balancer counts on the client's host, and a router's on the gateway."""),
+    Paragraph("""A repeated SYN counts again, and so does each datagram of a UDP stream that gets no reply. Only
+        upstream's userspace switch counts these once."""),
+    Paragraph("""A load balancer with `use_stateless_nat` on several gateway ports has no connections, and so no
+        counters."""),
+    Heading("ACLS"),
+    Paragraph("""A packet counts for only one ACL of each direction and tier. If several with the same priority
+        match it, any of them may get the count. So an ACL without packets may merely be covered by another
+        one."""),
+    Paragraph("""An ACL whose match names no port also counts the packets from and for the switch's router ports,
+        including replies."""),
+    Paragraph("""A `to-lport` ACL counts a multicast once for each receiver."""),
+    Paragraph("""With `persist-established`, only the packets that open a connection count."""),
+    Heading("ROWS THAT SHARE A COUNTER"),
+    Paragraph("""The flows cannot tell apart the ACLs of one switch with the same direction, tier, priority, match
+        and action."""),
+    Paragraph("""The same holds for the backends of VIPs that have the same list of backends. The VIPs themselves
+        are counted apart."""),
+    Paragraph("""It also holds for the direction `out` of floating IPs with the same logical IP."""),
+    Paragraph("""Such rows get one series with the label `shared="true"`. Its other labels list the values of all
+        rows, separated by commas."""),
+    Paragraph("""Equal ACLs can be recognized only with the northbound database. Without it, all their packets count
+        for one of them, even if they are on different switches."""),
+    Heading("CHANGES BETWEEN TWO SCRAPES"),
+    Paragraph("""The exporter reads the switch at each scrape, so a change can make it miss packets of one
+        interval."""),
+    Paragraph("""Packets between the last scrape and a flow's removal are missing."""),
+    Paragraph("""If a flow is deleted and added again in the middle of a scrape, up to as many packets as the old
+        flow had can be missing."""),
+    Paragraph("""If a flow passes from one row to another, as when an ACL is replaced by one with the same match,
+        its packets of that interval count for neither. A restart of pyovn's `ovn-controller` can do the same to
+        backends."""),
+    Paragraph("""If a row's tenant changes, the packets of that interval count for neither tenant."""),
+    Paragraph("""In `pyovn traffic`, a flow that directly replaces another keeps that flow's counts. After a restart
+        of pyovn's `ovn-controller`, a backend can likewise show the counts of another. The exporter leaves such
+        counts out."""),
+)
+CNI = (
+    Heading("COMMANDS OF THE CONTAINER RUNTIME"),
+    Entry(
+        "ADD",
+        "Creates a veth pair and a logical port with port security. It waits until this host has installed the port's "
+        "flows, but does not wait for other hosts.",
+    ),
+    Entry("DEL", "Removes the veth pair and the port, also after a failed ADD. It needs the northbound database."),
+    Entry("GC", "Removes this host's attachments that the runtime no longer lists."),
+    Entry(
+        "CHECK",
+        "Compares the devices, routes and ports with the result of ADD, and checks the daemons. It examines no ACLs "
+        "or tunnels.",
+    ),
+    Entry(
+        "STATUS",
+        "Fails if the host, the configuration or a full subnet prevents an ADD. It can miss a stopped `ovn-northd`.",
+    ),
+    Heading("ERROR CODES"),
+    Paragraph("The plugin adds three codes to those of the specification."),
+    Entry("100", "A name or an address is already in use."),
+    Entry("101", "A database has rejected a transaction."),
+    Entry("102", "CHECK has found a difference."),
+    Heading("ADDRESSES, ROUTES AND NAMES"),
+    Paragraph("""The field `ipam` is not supported. You can request an IP or MAC address in three ways, of which the
+        first wins: the capabilities `ips` and `mac`, the keys `ips` and `mac` in `args.cni`, and `IP` and `MAC` in
+        `CNI_ARGS`."""),
+    Paragraph("""A container ignores router advertisements. If it is attached to several networks, it keeps the
+        default routes of the first one."""),
+    Paragraph("""The logical port has the container's name in `external_ids:cni-name`. For a pod, that value is
+        `NAMESPACE/POD`, and the DNS name is `POD.NAMESPACE`."""),
+    Heading("CLEANING UP"),
+    Paragraph("""`ovn-cni reclaim` deletes a port only if its veth pair is gone and the port is not `up`. So running
+        containers keep their ports, even while the daemons are down."""),
+    Paragraph("""A host reclaims only the ports that carry its present chassis name. After a host was removed or
+        renamed, find its ports with `ovn-nbctl find Logical_Switch_Port external_ids:cni-chassis=CHASSIS`, and
+        delete them with `ovn-nbctl lsp-del`. Then run `ovn-cni reclaim`, which deletes their DNS names."""),
+    Paragraph("""The field `hostGateway` creates a device `gw-SWITCH` on the host. That device stays after the last
+        container is gone. To remove it, run `ip link del gw-SWITCH` and then `ovn-cni reclaim`."""),
+)
+LIMITS = (
+    Heading("A COPY OF A CLOUD IN THE LAB"),
+    Paragraph("""VMs cannot start on a broken host. So the lab starts a host's VMs before it runs a command that may
+        break the host. Examples are `stop HOST DAEMON`, `links HOST down`, and `systemctl stop` or `ovs-vsctl set`
+        in the host's shell. A command that may cut off the databases on `central` starts all VMs. A program that
+        changes a host through the lab's sockets starts none."""),
+    Paragraph("""A VM first starts with the settings that it had when the copy was made, even if you have changed
+        its port since, or if DHCP would give it none."""),
+    Heading("THE LAB'S SHELL"),
+    Paragraph("""The shell refuses the syntax of bash that it lacks. But it does not expand braces in a word that
+        has `=`, because such a word is usually a map for `ovs-vsctl`. In `${NAME:-"a  b"}` without quotes around
+        it, the inner quotes do not prevent the splitting into words."""),
+    Heading("GATEWAYS THAT YIELD OR COPY CONNECTIONS"),
+    Paragraph("""While the controller of the next gateway is stopped, a failure of that gateway's uplink is not
+        noticed. The ports return two minutes after its last answer."""),
+    Paragraph("""An ARP probe has the source 0.0.0.0. A next hop that checks its own address for duplicates while it
+        starts (RFC 5227) can take that for a conflict. Only Linux has been tested as the next hop."""),
+    Paragraph("""A router's connections are not copied if its ports are active on different gateways, or if it
+        shares a conntrack zone (`snat-ct-zone`)."""),
+    Paragraph("""A TCP connection that ends just before a move can stay in the new gateway's table until its
+        timeout."""),
+    Paragraph("""A network also counts as having lost its carrier when its cards go down for the third time in 30
+        seconds, however briefly."""),
+    Heading("BACKENDS ON DEAD HOSTS"),
+    Paragraph("""The last backend that a VIP has in use stays in use."""),
+    Paragraph("""A witness does not count if the backend's host reports the same session as down, or has applied a
+        newer `nb_cfg` than the witness. So a host that has lost only its tunnels keeps its backends, if it runs
+        pyovn's `ovn-controller`."""),
+    Paragraph("""A witness does not count if it has lost more than half of its sessions, because it may be cut off
+        itself. Nor does one that seems dead to another host, because its report may be old."""),
+    Paragraph("""If both witnesses lose the southbound database and the host then returns, its backends stay out of
+        use until they reconnect, or until `nb_cfg` is raised."""),
+)
