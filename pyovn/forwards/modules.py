@@ -139,6 +139,10 @@ MOVED = {
     "pyovn.ovsdb.followed": "pyovn.ovsdb.serving.relay",
     "pyovn.packet.coalesce": "pyovn.packet.gro",
     "pyovn.packet.untold_offload": "pyovn.packet.infer_offload",
+    **{
+        f"pyovn.programs.subcommands.lab_{name}": f"pyovn.programs.lab.{name}"
+        for name in ("client", "copy", "lines", "map", "pages", "prompt", "server", "srcdir", "terminal")
+    },
     "pyovn.programs.appctl_complete": "pyovn.command_io.appctl_complete",
     "pyovn.runtime.lab.lab_sockets": "pyovn.lab.real.lab_sockets",
 }

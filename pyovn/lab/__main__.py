@@ -6,8 +6,8 @@ import sys
 from collections.abc import Sequence
 
 from pyovn.command_io.ending import entry_point
+from pyovn.programs.lab.pages import PAGES
 from pyovn.programs.subcommands import lab
-from pyovn.programs.subcommands.lab_pages import PAGES
 
 
 @entry_point

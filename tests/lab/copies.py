@@ -10,8 +10,8 @@ from io import StringIO
 from pyovn.cli.options import parse_options
 from pyovn.cli.why import ask
 from pyovn.lab.mistake import Mistake
+from pyovn.programs.lab.copy import start_copy
 from pyovn.programs.subcommands.lab import OPTIONS
-from pyovn.programs.subcommands.lab_copy import start_copy
 from pyovn.programs.subcommands.why import ThisHost
 from tests.clouds.answers import refuse
 

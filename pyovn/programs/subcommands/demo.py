@@ -16,8 +16,8 @@ from pyovn.lab.page.page import Page, PageSites, read_page
 from pyovn.lab.page.player import Played, Verdict
 from pyovn.lab.page.report import Report, transcript
 from pyovn.lab.showcase import showcase
-from pyovn.programs.subcommands.lab_pages import PAGES, load, play
-from pyovn.programs.subcommands.lab_terminal import has_color, prepare, say
+from pyovn.programs.lab.pages import PAGES, load, play
+from pyovn.programs.lab.terminal import has_color, prepare, say
 
 USAGE = """\
 usage: pyovn demo [-v]

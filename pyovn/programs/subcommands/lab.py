@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING
 
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, Options, parse_options
-from pyovn.programs.subcommands.lab_terminal import prepare, refuse, say
+from pyovn.programs.lab.terminal import prepare, refuse, say
 
 if TYPE_CHECKING:
-    from pyovn.programs.subcommands.lab_prompt import Use
+    from pyovn.programs.lab.prompt import Use
 
 OPTIONS = (
     Option("quiet", short="q"), Option("json"), Option("command", "required", "c"), Option("example", "optional"),
@@ -88,11 +88,11 @@ def _run(options: Options, files: Sequence[str]) -> int:
         return 0
     _check(options)
     if "at" in options:
-        from pyovn.programs.subcommands.lab_client import visit
+        from pyovn.programs.lab.client import visit
 
         return visit(options)
     if "srcdir" in options:
-        from pyovn.programs.subcommands.lab_srcdir import write_srcdir
+        from pyovn.programs.lab.srcdir import write_srcdir
 
         return write_srcdir(options.last("srcdir", ""))
     return _run_here(options, files)
@@ -121,8 +121,8 @@ def _run_here(options: Options, files: Sequence[str]) -> int:
     from pyovn.lab.lab_file import is_saved_lab
     from pyovn.lab.topology_file import SMALL, SUFFIXES
     from pyovn.lab.topology_formats import parse, written
-    from pyovn.programs.subcommands.lab_pages import play_pages
-    from pyovn.programs.subcommands.lab_prompt import converse
+    from pyovn.programs.lab.pages import play_pages
+    from pyovn.programs.lab.prompt import converse
 
     if "example" in options:
         say(written(parse(SMALL)[0], as_yaml=options.last("example", "") == "yaml"))
@@ -133,7 +133,7 @@ def _run_here(options: Options, files: Sequence[str]) -> int:
         return play_pages(files, options)
     start = _source(options, files)
     if "serve" in options:
-        from pyovn.programs.subcommands.lab_server import serve
+        from pyovn.programs.lab.server import serve
 
         return serve(start, options)
     return start(converse)
@@ -142,7 +142,7 @@ def _run_here(options: Options, files: Sequence[str]) -> int:
 def _source(options: Options, files: Sequence[str]) -> Callable[[Use], int]:
     """The function that starts the network which the command line names."""
     from pyovn.lab.lab_file import is_saved_lab
-    from pyovn.programs.subcommands.lab_prompt import open_copy, open_prompt, open_saved
+    from pyovn.programs.lab.prompt import open_copy, open_prompt, open_saved
 
     if "nb" in options:
         if options.operands or "real" in options:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Protocol
 
 from pyovn.cli.options import Options
-from pyovn.programs.subcommands.lab_terminal import refuse, say
+from pyovn.programs.lab.terminal import refuse, say
 
 HISTORY = ".pyovn_history"
 EXIT = ("exit", "quit")

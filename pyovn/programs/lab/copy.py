@@ -17,7 +17,7 @@ from pyovn.diagnostics.model.database.versions import newer_release_in
 from pyovn.lab.cloud_copy.importing import copy_cloud
 from pyovn.lab.cloud_copy.network import CloudCopy
 from pyovn.lab.mistake import Mistake
-from pyovn.programs.subcommands.lab_terminal import progress
+from pyovn.programs.lab.terminal import progress
 from pyovn.programs.subcommands.why import ThisHost
 
 PASSED_ON = ("nb", "sb", "outside", "private-key", "certificate", "ca-cert")

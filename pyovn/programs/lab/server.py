@@ -30,9 +30,9 @@ from pyovn.lab.real.lab_sockets import LabSockets
 from pyovn.lab.real.termination import Terminated, raise_on_termination
 from pyovn.lab.topology_file import Topology
 from pyovn.lab.unix.shell import Outcome
-from pyovn.programs.subcommands.lab_lines import run_line
-from pyovn.programs.subcommands.lab_prompt import MappedPrompt, Use, write_file
-from pyovn.programs.subcommands.lab_terminal import progress, refuse, say
+from pyovn.programs.lab.lines import run_line
+from pyovn.programs.lab.prompt import MappedPrompt, Use, write_file
+from pyovn.programs.lab.terminal import progress, refuse, say
 from pyovn.runtime.io.unixsocket import MAX_NAME
 
 MAX_REQUEST = 16 * 1024 * 1024

@@ -23,13 +23,13 @@ from pyovn.lab.real.limits import Exhausted, limited
 from pyovn.lab.topology_file import SMALL, Topology, build, read
 from pyovn.lab.topology_formats import written
 from pyovn.lab.unix.shell import Outcome
-from pyovn.programs.subcommands.lab_lines import read_lines
-from pyovn.programs.subcommands.lab_output import write_output
-from pyovn.programs.subcommands.lab_pages import LIMITS, load
-from pyovn.programs.subcommands.lab_terminal import agrees, progress, refuse
+from pyovn.programs.lab.lines import read_lines
+from pyovn.programs.lab.output import write_output
+from pyovn.programs.lab.pages import LIMITS, load
+from pyovn.programs.lab.terminal import agrees, progress, refuse
 
 if TYPE_CHECKING:
-    from pyovn.programs.subcommands.lab_map import LabMap
+    from pyovn.programs.lab.map import LabMap
 
 Use = Callable[[Compute, Topology | None, Options], int]
 """Uses a network that has started, and returns the exit status."""
@@ -69,7 +69,7 @@ def open_saved(file: str, options: Options, use: Use) -> int:
 
 def open_copy(options: Options, use: Use) -> int:
     """Open the prompt on a copy of the cloud whose databases `--nb` and `--sb` name. Returns the exit status."""
-    from pyovn.programs.subcommands.lab_copy import start_copy
+    from pyovn.programs.lab.copy import start_copy
 
     copy = start_copy(options)
     return 2 if copy is None else use(copy, None, options)
@@ -117,7 +117,7 @@ class MappedPrompt(Prompt):
         return outcome
 
     def _open(self) -> str:
-        from pyovn.programs.subcommands.lab_map import LabMap
+        from pyovn.programs.lab.map import LabMap
 
         self._map = self._map or LabMap(self.cloud)
         return self._map.address

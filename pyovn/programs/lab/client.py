@@ -10,9 +10,9 @@ import math
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Options
 from pyovn.command_io.remote_prompt import LabGone, RemotePrompt
-from pyovn.programs.subcommands.lab_lines import read_lines
-from pyovn.programs.subcommands.lab_output import write_output
-from pyovn.programs.subcommands.lab_terminal import refuse
+from pyovn.programs.lab.lines import read_lines
+from pyovn.programs.lab.output import write_output
+from pyovn.programs.lab.terminal import refuse
 
 TIMEOUT_S = 300.0
 MAX_TIMEOUT_S = 86400.0

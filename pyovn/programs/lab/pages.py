@@ -22,7 +22,7 @@ from pyovn.lab.page.steps import Step
 from pyovn.lab.real.limits import Exhausted, limited
 from pyovn.lab.site import LabSite
 from pyovn.lab.topology import TopologyError
-from pyovn.programs.subcommands.lab_terminal import agrees, has_color, progress, refuse, say
+from pyovn.programs.lab.terminal import agrees, has_color, progress, refuse, say
 
 PAGES = ("two_switches", "dhcp", "gateway", "high_availability", "zones")
 LIMITS = 20.0, 1000

@@ -9,7 +9,7 @@ import sys
 import sysconfig
 from pathlib import Path
 
-from pyovn.programs.subcommands.lab_terminal import refuse, say
+from pyovn.programs.lab.terminal import refuse, say
 from pyovn.schemas.__main__ import FILES, write
 
 LINKS = ("ovsdb", "utilities", "vswitchd", "northd", "controller")
