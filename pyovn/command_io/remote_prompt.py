@@ -1,6 +1,6 @@
 """The connection to the prompt of a served lab.
 
-Requests and replies are lines of JSON; `lab_server.py` has the other end.
+Requests and replies are lines of JSON; `programs/lab/server.py` has the other end.
 """
 
 from __future__ import annotations

@@ -7,6 +7,7 @@ from tests.docs.pages import PAGES, ROOT, sections
 RUN_WHOLE = {
     "docs/guides/acls.md": "tests/docs/test_network_guides.py",
     "docs/guides/cloud-copy.md": "tests/docs/test_cloud_guides.py",
+    "docs/guides/openstack.md": "tests/docs/test_cloud_guides.py",
     "docs/guides/gateways.md": "tests/docs/test_network_guides.py",
     "docs/guides/health-checks.md": "tests/docs/test_network_guides.py",
     "docs/guides/history.md": "tests/docs/test_examples.py",

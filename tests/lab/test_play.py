@@ -9,7 +9,7 @@ import pytest
 
 from pyovn.lab.__main__ import main
 from pyovn.lab.page.encoding import decode
-from pyovn.programs.subcommands import lab_pages
+from pyovn.programs.lab import pages as lab_pages
 
 PAGE = """\
 # Two hosts

@@ -122,8 +122,8 @@ def test_empty_topology_file_gets_a_warning(tmp_path, capsys):
 @pytest.mark.parametrize(
     ("line", "printed"),
     [
-        ("problems --json", "["),
-        ("pyovn problems --json", "["),
+        ("problems --json", '{\n  "errors": 0'),
+        ("pyovn problems --json", '{\n  "errors": 0'),
         ("preview ls-del db", "Reachability: lost"),
         ("doctor node2", "passed: switch"),
         ("doctor", "passed: "),

@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 from collections import Counter
+from itertools import takewhile
 
 import pytest
 
@@ -30,8 +31,8 @@ PUBLIC = "lb-add l 172.16.0.30:80 10.0.1.3:80 -- lr-lb-add r1 l"
 def reachability(text):
     lines = text.partition("Reachability: ")[2].splitlines()
     assert lines[-5:] == ["Not examined:", *(f"  {limit}" for limit in NOT_EXAMINED), "Nothing was committed."]
-    lines = lines[:-5]
-    return [" ".join(line.split()) for line in lines]
+    effects = takewhile(lambda line: not line.startswith("Rows: "), lines)
+    return [" ".join(line.split()) for line in effects]
 
 
 def previewed(net, commands):
@@ -225,10 +226,8 @@ def test_preview_follows_only_the_protocols_that_the_changed_flows_require(net, 
 
 
 def test_preview_lists_changed_rows_and_logical_flows(net, ordinary_only):
-    assert net.must("node1", "ovn-nbctl --preview lsp-set-enabled vm2 disabled").splitlines()[:2] == [
-        "Rows: 1",
-        "  ~ Logical_Switch_Port vm2  enabled=false (was [])",
-    ]
+    output = net.must("node1", "ovn-nbctl --preview lsp-set-enabled vm2 disabled")
+    assert "\nRows: 1\n  ~ Logical_Switch_Port vm2  enabled=false (was [])\n" in output
     output = net.must("node1", "ovn-nbctl --preview lr-policy-add r1 7 udp drop")
     assert "Logical flows: 1 gained, 0 lost\n  + router r1: lr_in_policy 7  udp  ⇒ drop;\n" in output
 
