@@ -1,16 +1,20 @@
 """Measure what `ovn-copy-connections` costs two gateways, and how long the first copy takes.
 
-    python bench/copies.py [--seconds N] [--short N] [CONNECTIONS]
+    python bench/copies.py [--seconds N] [--short N] [--kernel KERNEL] [CONNECTIONS]
 
-It needs root, and runs real daemons in network namespaces, on eBPF. The lasting connections are written straight into
-the active gateway's table. The short ones are real, and pass its SNAT. The CPU time is that of ovn-controller and
-ovs-vswitchd together.
+It needs root, and runs real daemons in network namespaces, on eBPF or the kernel module. The lasting connections are
+written straight into the active gateway's table. The short ones are real, and pass its SNAT. The CPU time is that of
+ovn-controller and ovs-vswitchd together.
+
+With `--kernel 6.1`, it runs on the module of that Debian kernel in QEMU. The clock there counts instructions, so 1 % of
+a core means ten million instructions a second.
 """
 
 from __future__ import annotations
 
 import argparse
 import os
+import shlex
 import socket
 import sys
 import threading
@@ -21,6 +25,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
+from pyovn.controller.copying.table import WRITES_A_TURN, Write
+from pyovn.controller.kernel.conntrack_table import KernelTable
 from pyovn.openflow.message import OF15, Hello
 from pyovn.openflow.message_registry import HEAD, encode
 from pyovn.openflow.messages.connection_records import ConnectionsMod
@@ -33,8 +39,10 @@ from tests.clouds.probes import Pulse
 from tests.clouds.site import UPLINK
 from tests.integration.gateways import Gateways, Router, running_gateways
 from tests.integration.needs import missing
+from tests.integration.traffic import inside
 from tests.waiting import eventually
 
+ROOT = Path(__file__).resolve().parent.parent
 SETTING = "ovn-copy-connections"
 BATCH = 500
 PORTS = 50_000
@@ -55,6 +63,22 @@ def lasting_record(number: int, zone: int) -> bytes:
 def fill(gateway: Host, count: int) -> None:
     zones = dict(line.split() for line in gateway.sh("ovn-appctl -t ovn-controller ct-zone-list").splitlines())
     zone = int(zones["r0_snat"])
+    if Path("/sys/module/openvswitch").exists():
+        fill_kernel(gateway, count, zone)
+    else:
+        fill_switch(gateway, count, zone)
+
+
+def fill_kernel(gateway: Host, count: int, zone: int) -> None:
+    with inside(gateway.namespace), closing(KernelTable()) as table:
+        for start in range(0, count, WRITES_A_TURN):
+            records = [lasting_record(number, zone) for number in range(start, min(start + WRITES_A_TURN, count))]
+            table.write(Write(Change.ADD, records, DAY_S))
+            refused, _ = table.turn()
+            assert not refused, "the kernel's table is full; raise nf_conntrack_max"
+
+
+def fill_switch(gateway: Host, count: int, zone: int) -> None:
     with socket.socket(socket.AF_UNIX) as sock:
         sock.connect(str(gateway.directory / "run/br-int.mgmt"))
 
@@ -161,12 +185,27 @@ def first_copy(net: Gateways, count: int) -> None:
     print(f"BFD sessions: {'unchanged' if bfd_flaps(net) == sessions else 'disturbed'}", flush=True)
 
 
+def run_in_guest(options: argparse.Namespace) -> None:
+    own = [sys.executable, "bench/copies.py", f"--short={options.short}", f"--seconds={options.seconds}"]
+    # The guest has little memory, so its default table is too small.
+    size = 4 * options.connections
+    script = f"""
+        modprobe -a openvswitch nf_conntrack_netlink
+        sysctl -q net.netfilter.nf_conntrack_max={size} net.netfilter.nf_conntrack_buckets={size}
+        tests/clouds/enter.sh {shlex.join(own)} {options.connections}
+    """
+    os.execv(ROOT / "tests/kernels/run.sh", [ROOT / "tests/kernels/run.sh", options.kernel, "bash", "-ec", script])
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("connections", type=int, nargs="?", default=100_000)
     parser.add_argument("--short", type=int, default=1000, help="short connections a second")
     parser.add_argument("--seconds", type=float, default=30)
+    parser.add_argument("--kernel")
     options = parser.parse_args()
+    if options.kernel and not Path("/sys/module/openvswitch").exists():
+        run_in_guest(options)
     if reason := missing("ip", "ethtool"):
         print(f"skipped: this benchmark {reason}")
         return

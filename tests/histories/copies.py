@@ -1,6 +1,7 @@
 """Histories of three gateways that copy connections, under moves, lost messages, restarts and partitions.
 
-Connections open and close all the time. The invariants:
+Twelve routers prefer the gateways in different orders. Connections open and close all the time.
+The invariants:
 
 - A connection survives, if it was old enough to be copied and the gateways had time between two faults.
 - In the end, the next gateway has exactly the active one's entries, and no gateway has one of a closed connection.
@@ -17,8 +18,16 @@ from tests.histories.seeds import Broken, Histories
 GATEWAYS = ("gw1", "gw2", "gw3")
 STEPS = 10
 SETTLING_S = 15
-ROUTERS = {"r1": "cr-r1-outside", "r2": "cr-r2-pub"}
-WAYS = (("far", "172.16.0.1"), ("db1", "172.16.0.1"), ("outside", VIP), ("vm2", "172.17.0.1"))
+TENANTS = range(3, 13)
+"""The numbers of the routers beside r1 and r2. Each has one VM behind SNAT."""
+ROUTERS = {"r2": "cr-r2-pub"} | {f"r{number}": f"cr-r{number}-outside" for number in (1, *TENANTS)}
+WAYS = (
+    ("far", "172.16.0.1"),
+    ("db1", "172.16.0.1"),
+    ("outside", VIP),
+    ("vm2", "172.17.0.1"),
+    *((f"vm{number}", "172.16.0.1") for number in TENANTS),
+)
 
 
 def draw(random):
@@ -65,11 +74,22 @@ def suffer(site, step):
             yield
 
 
+def add_tenants(site, random):
+    net = site.net
+    for number in TENANTS:
+        switch = net.switch(f"net{number}", "10.0.9.0/24")
+        net.vm(f"vm{number}", switch, host="c1")
+        net.router(f"r{number}", switch, outside=f"172.16.0.{100 + number}/24", gateway="gw1")
+        site.prefer(f"r{number}-outside", *random.sample(GATEWAYS, 3))
+    site.settle()
+
+
 def play(seed, steps):
     random = Random(seed)
     site = Site(COPY, FAILOVER, hosts=("c1", *GATEWAYS), db1="c1")
     site.add_second_router(*random.sample(GATEWAYS, 3))
     site.nbctl("lr-nat-del r1 dnat_and_snat -- lr-nat-del r2 -- lr-nat-add r2 snat 172.17.0.10 10.0.3.0/24")
+    add_tenants(site, random)
     traffic = Traffic(site)
     pairs = []
 
