@@ -33,14 +33,23 @@ WAITED = re.compile(r"^note: .* have passed while the lab waited .*\n", re.M)
 
 @pytest.mark.essential
 def test_openstack_guide_can_be_pasted_into_the_lab_of_its_sample():
-    net = copy_of(BROKEN_DATABASES)
-    prompt = Prompt(net, None)
+    prompt = Prompt(copy_of(BROKEN_DATABASES), None)
 
     def paste(step):
         outcome = prompt.run(step.command if step.host == LAB_PROMPT else f"{step.host}# {step.command}")
         return WAITED.sub("", outcome.err) + outcome.out
 
     play(paste, OPENSTACK)
+
+
+def test_repair_of_the_bridge_mapping_lets_packets_pass():
+    """This needs the healthy cloud, whose copy has cabled the bridge to the right network."""
+    net = copy_of(NEUTRON_DATABASES)
+    net.find("web3")
+    net.configure_host("h1.cloud.test", {"ovn-bridge-mappings": "pubilc:br-ex"})
+    assert not passes(net, "internet", "172.24.4.148", "tcp/80")
+    repair = steps(OPENSTACK, "A floating IP does not answer")[1]
+    net.must(repair.host, repair.command)
     assert passes(net, "internet", "172.24.4.148", "tcp/80")
 
 
