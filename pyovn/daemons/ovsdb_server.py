@@ -89,7 +89,7 @@ def _require_usable_remotes(endpoints: Endpoints) -> None:
         if remote in endpoints.inherited:
             if error := endpoints.open[remote].error:
                 raise ProgramError(f"cannot listen on {remote}: {error}")
-        elif not remote.startswith("db:"):
+        elif remote and not remote.startswith("db:"):
             try:
                 parse_remote(remote)
             except RemoteError:

@@ -220,7 +220,15 @@ _PARTS = (
         "`--chassis` takes precedence, then the file `system-id-override` in `$OVN_SYSCONFDIR` (default `/etc`), then "
         "`external_ids:system-id`.",
     ),
+    Paragraph(
+        "Open vSwitch before 3.3 gets no flush that selects connections by mark or label. Upstream sends those, and "
+        "Open vSwitch 3.1.0 then flushes without the filter."
+    ),
     Heading("OVSDB-SERVER"),
+    Paragraph(
+        "An invalid remote on the command line or in the configuration file ends the start. Upstream's server logs it, "
+        "and runs without it. `--remote=pfd:FD` serves an inherited socket, as in Open vSwitch 4.0."
+    ),
     Paragraph(
         "A client with an RBAC role cannot take locks on a server of the southbound database. On upstream's server, a "
         "host can take the lock of `ovn-northd` or `ovn-ic`, and so stop that daemon."

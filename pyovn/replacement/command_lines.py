@@ -73,7 +73,7 @@ def _remotes(program: Program, options: Options) -> Iterator[str]:
             configuration = parse_configuration(_text_of(file), lambda warning: None)
             served += configuration.remotes
             lists += (database.source for database in configuration.databases.values())
-        yield from (remote for remote in served if not remote.startswith("db:"))
+        yield from (remote for remote in served if remote and not remote.startswith("db:"))
     else:
         lists = [*options.all("ovnnb-db"), *options.all("ovnsb-db"), *options.operands[: program.max_operands]]
     for text in lists:

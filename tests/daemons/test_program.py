@@ -66,6 +66,10 @@ def test_server_answers_on_an_inherited_socket_also_after_a_crash(place: Place, 
     assert place.run("ovsdb-client", "list-dbs", target).stdout == "_Server\n"
 
 
+def test_empty_remote_from_an_unset_variable_is_ignored(place: Place) -> None:
+    assert place.start("ovsdb-server", "--no-dbs", "--remote=").returncode == 0
+
+
 def test_second_instance_is_refused_by_the_pid_file(place: Place) -> None:
     place.start("ovsdb-server", "--no-dbs")
     pid = int((place.folder / "ovsdb-server.pid").read_text())
