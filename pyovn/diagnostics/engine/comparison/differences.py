@@ -1,5 +1,9 @@
 """The rules of a switch or router that only one database has, or that a transaction which may not have committed
 changes.
+
+For example, the northbound file was copied after somebody had added an ACL for `tcp.dst == 22`, and the southbound file
+before. The ACL's switch then has a `Difference` with that match, so answers about SSH there are unknown, and others are
+not affected. `configured.py` and `compiled.py` turn the two databases into comparable rules.
 """
 
 from __future__ import annotations
@@ -131,12 +135,10 @@ def _title(row: Any) -> str:
 
 def _column(rule: Rule) -> str:
     """The column that best describes a rule."""
+    if rule.table is nb.NAT:
+        return "external_ip"
     columns = ("match", "addresses", "networks", "ports", "vips", "nexthop")
-    return (
-        "external_ip"
-        if rule.table is nb.NAT
-        else next(column for column in columns if column in rule.table.__columns__)
-    )
+    return next(column for column in columns if column in rule.table.__columns__)
 
 
 def _described(rule: Rule, datapath: Datapath) -> tuple[str, Row]:
@@ -169,9 +171,8 @@ def _between_databases(network: ReadNetwork, datapath: Datapath, provenance: Pro
                 continue
             if rule.is_required and (rule.table, rule.key) not in compiled and not _is_excused(network, datapath, rule):
                 phrase, row = _described(rule, datapath)
-                yield Difference(
-                    f"the southbound database lacks {phrase}, or has another version{ending}", row, *_scope(rule)
-                )
+                sentence = f"the southbound database lacks {phrase}, or has another version{ending}"
+                yield Difference(sentence, row, *_scope(rule))
         keys = {(rule.table, rule.key) for rule in configured}
         unexplained = [rule for key, rule in compiled.items() if key not in keys]
         yield from _only_compiled(network, datapath, unexplained, ending)

@@ -29,9 +29,9 @@ def receiving_host(network: ReadNetwork, packets: PacketSet) -> Bits:
     if dimension is None or is_chosen(mac):
         return ANY_HOST
     elements = members(spread(packets.boxes, dimension))
-    return bits_of(
-        Tabulated(dimension, 32, {each: host_of_mac(network, switch, number_at(mac, each)) for each in elements})
-    )
+    # Each sender or receiver has its own MAC address, and so its own host.
+    hosts = {element: host_of_mac(network, switch, number_at(mac, element)) for element in elements}
+    return bits_of(Tabulated(dimension, 32, hosts))
 
 
 def host_of_mac(network: ReadNetwork, switch: str, mac: int) -> int:
@@ -41,13 +41,20 @@ def host_of_mac(network: ReadNetwork, switch: str, mac: int) -> int:
 
 @remembered
 def _hosts_by_mac(network: ReadNetwork, switch: str) -> dict[int, int]:
+    """The hosts of a switch's distributed floating IPs, VMs and router ports. Of equal addresses, the last wins."""
     routers = network.routers(switch)
-    floating = (
-        each for port, _ in routers if has_gateway(port) for each in distributed_addresses(network, port.datapath)
-    )
-    hosts = {each.outer.mac: network.host_of(vm) for each in floating if (vm := network.port(each.port))}
-    hosts |= {mac: network.host_of(port) for port in network.ports(switch, "") for mac in macs_in(port.addresses)}
-    return hosts | {address.mac: host_of_router_port(network, port) for port, address in routers}
+    hosts = {}
+    for port, _ in routers:
+        if has_gateway(port):
+            for floating in distributed_addresses(network, port.datapath):
+                if vm := network.port(floating.port):
+                    hosts[floating.outer.mac] = network.host_of(vm)
+    for port in network.ports(switch, ""):
+        for mac in macs_in(port.addresses):
+            hosts[mac] = network.host_of(port)
+    for port, address in routers:
+        hosts[address.mac] = host_of_router_port(network, port)
+    return hosts
 
 
 @remembered
@@ -71,11 +78,12 @@ def is_flooded(network: ReadNetwork, packets: PacketSet) -> bool:
     localnet = network.localnet_at(packets.fields[INPORT])
     if localnet is None:
         return False
-    ports = (
-        port for port, address in network.routers(localnet.datapath) if address.mac == packets.fields[slot.ETH_DST]
-    )
-    hosts = (network.chassis(host_of_router_port(network, port)) for port in ports if not has_gateway(port))
-    return any(chassis and has_own_mac(chassis, PortOptions.network_name(localnet.options)) for chassis in hosts)
+    for port, address in network.routers(localnet.datapath):
+        if address.mac == packets.fields[slot.ETH_DST] and not has_gateway(port):
+            chassis = network.chassis(host_of_router_port(network, port))
+            if chassis and has_own_mac(chassis, PortOptions.network_name(localnet.options)):
+                return True
+    return False
 
 
 def has_own_mac(chassis: sb.Chassis, physical_network: str) -> bool:

@@ -1,7 +1,8 @@
 """Finds the flows that have the same priority as a matching flow and would treat its packets differently.
 
 OVN leaves it undefined which of two such flows applies. On a host, it depends on the order in which they were
-installed.
+installed. For example, one ACL allows `tcp` and another drops `ip4.src == 10.0.1.2`, both at the priority 1000. The TCP
+packets from 10.0.1.2 are a tie.
 """
 
 from __future__ import annotations
@@ -81,7 +82,10 @@ def _disagree(actions: str, others: str) -> bool:
 
 @lru_cache(maxsize=KEPT)
 def _equalities(match: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """The fields for which a match requires one value, each with its prefix length, and those values."""
+    """The fields for which a match requires one value, each with its prefix length, and those values.
+
+    `ip4.dst == 10.0.0.0/8 && tcp.dst == 80` gives `("ip4.dst/8", "tcp.dst")` and `("10.0.0.0", "80")`.
+    """
     found = _EQUALITY.findall(required_part(match))
     return tuple(field + length for field, _, length in found), tuple(value for _, value, _ in found)
 
@@ -102,11 +106,20 @@ class Rivals:
 
     def of(self, flow: sb.LogicalFlow) -> Iterator[sb.LogicalFlow]:
         """The flows that disagree with this one and may match some of its packets."""
-        if not self._filed or "^" in flow.match:
+        has_template_variable = "^" in flow.match
+        if not self._filed or has_template_variable:
             return
         required = dict(zip(*_equalities(flow.match)))
         for fields, by_values in self._filed.items():
+            # A field for which this flow allows any value is empty.
             wanted = tuple(required.get(field, "") for field in fields)
-            for values in (wanted,) if all(wanted) else by_values:
-                if all(one in ("", other) for one, other in zip(wanted, values)):
-                    yield from (rival for rival in by_values.get(values, ()) if _disagree(flow.actions, rival.actions))
+            if all(wanted):
+                fitting = [wanted]
+            else:
+                fitting = [values for values in by_values if _fits(wanted, values)]
+            for values in fitting:
+                yield from (rival for rival in by_values.get(values, ()) if _disagree(flow.actions, rival.actions))
+
+
+def _fits(wanted: tuple[str, ...], values: tuple[str, ...]) -> bool:
+    return all(not one or one == other for one, other in zip(wanted, values))

@@ -1,4 +1,8 @@
-"""Kinds of traffic, such as `tcp/443`, `udp/53` or `icmp`, as packet sets and as text."""
+"""Kinds of traffic, such as `tcp/443`, `udp/53` or `icmp`, as packet sets and as text.
+
+A box has a set of bits for each of its dimensions: senders, targets, protocols, source ports and destination ports. So
+`tcp/443` is `(ANYBODY, ANYBODY, 1 << 6, CLIENT_PORTS, 1 << 443)`.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,9 @@ CLIENT_PORTS = numbers([(1024, LAST)])
 CLIENT_PORT = 50000
 """The source port that is used when a single packet is traced."""
 ANYBODY = -1
+"""All bits are set."""
 NO_PORT = 1
+"""The set that has only port 0, for protocols without ports."""
 OTHERS = numbers([(0, 255)]) & ~sum(1 << number for number in (0, ICMP, 2, TCP, UDP, 43, 44, 51, ICMPV6, 59, 60, SCTP))
 """The IP protocols that flows can match only by number. Excludes protocols with ports or types, and IPv6 extension
 headers.
@@ -135,13 +141,16 @@ def _words(boxes: list[Box]) -> Iterator[str]:
 
 def _by_sources(boxes: list[Box]) -> dict[int, int]:
     """Maps each set of source ports to the destination ports that are reached from exactly that set."""
+    # At first, no source reaches any port. Each box splits the groups: its own ports gain its sources.
     grouped = {0: ANY_PORT}
     for box in boxes:
         before, grouped = grouped, {}
         for sources, ports in before.items():
-            for key, part in ((sources | box[SOURCE_PORT], ports & box[PORT]), (sources, ports & ~box[PORT])):
-                if part:
-                    grouped[key] = grouped.get(key, 0) | part
+            if inside := ports & box[PORT]:
+                more_sources = sources | box[SOURCE_PORT]
+                grouped[more_sources] = grouped.get(more_sources, 0) | inside
+            if outside := ports & ~box[PORT]:
+                grouped[sources] = grouped.get(sources, 0) | outside
     return {sources: ports for sources, ports in grouped.items() if sources}
 
 

@@ -41,12 +41,11 @@ def named_ports(network: ReadNetwork, text: str) -> Iterator[Candidate]:
     directory = directory_of(network)
     rows = directory.rows(nb.LogicalSwitchPort)
     ranks = {rows[uuid].name: rank for uuid, rank in directory.meanings(nb.LogicalSwitchPort, text).items()}
-    if text.count(":") == 5:
+    may_be_mac = text.count(":") == 5
+    if may_be_mac:
         for row in network.northbound.where(nb.LogicalSwitchPort, columns="name type addresses dynamic_addresses"):
-            if (
-                row.type in MACHINES
-                and text.lower() in " ".join((*row.addresses, row.dynamic_addresses or "")).lower().split()
-            ):
+            addresses = " ".join((*row.addresses, row.dynamic_addresses or "")).lower().split()
+            if row.type in MACHINES and text.lower() in addresses:
                 ranks[row.name] = Rank.ID
     for port in _ports(network, ranks):
         if port.kind != JOINED:
@@ -59,8 +58,10 @@ def cloud_groups(network: ReadNetwork, text: str) -> Iterator[Candidate]:
     for cloud in CLOUDS:
         rows = [row for row in ports if row.external_ids and text in cloud.groups(row.external_ids)]
         if members := _group_members(network, (row.name for row in rows)):
-            names = cloud.groups(rows[0].external_ids)
-            yield Candidate(names[text], max(names, key=lambda name: (text in name, names[name])), members=members)
+            ranks = cloud.groups(rows[0].external_ids)
+            # Of the names that contain the word, that with the highest rank is the least ambiguous.
+            best_name = max(ranks, key=lambda name: (text in name, ranks[name]))
+            yield Candidate(ranks[text], best_name, members=members)
 
 
 def cloud_routers(network: ReadNetwork, text: str) -> Iterator[Candidate]:
@@ -96,9 +97,8 @@ def own_groups(network: ReadNetwork, text: str) -> Iterator[Candidate]:
     if rows := network.northbound.where(nb.PortGroup, "name", name):
         members = [uuid for row in rows for uuid in row.ports]
         names = [each.name for each in network.northbound.among(nb.LogicalSwitchPort, "_uuid", members, columns="name")]
-        yield Candidate(
-            Rank.ID if owner_of(name, {}) else Rank.NAME, f"@{name}", members=tuple(vm_ports(network, names))
-        )
+        rank = Rank.ID if owner_of(name, {}) else Rank.NAME
+        yield Candidate(rank, f"@{name}", members=tuple(vm_ports(network, names)))
 
 
 def _switches(network: ReadNetwork, name: str) -> Iterator[Candidate]:

@@ -24,14 +24,18 @@ def with_owners_fixes(problems: Iterable[Fault], northbound: Store, southbound: 
     An unmarked rule or route belongs to the cloud that has the ports.
     """
     ports = northbound.rows(nb.LogicalSwitchPort).values()
-    general = next(filter(None, (owner_of(row.name, row.external_ids) for row in ports)), None)
+    cloud_of_ports = next(filter(None, (owner_of(row.name, row.external_ids) for row in ports)), None)
     for problem in problems:
         table = tables_of(nb).get(problem.table)
         row = northbound.rows(table).get(Ref(problem.uuid)) if table else None
         name = getattr(row, "name", "") or ""
         ids = getattr(row, "external_ids", {})
-        cloud = owner_of(name, ids) or (None if name and table is not nb.ACL else general)
-        if cloud is None or (direct := problem.fix) is None or not direct.details.is_northbound:
+        cloud = owner_of(name, ids)
+        is_rule_or_route = not name or table is nb.ACL
+        if cloud is None and is_rule_or_route:
+            cloud = cloud_of_ports
+        direct = problem.fix
+        if cloud is None or direct is None or not direct.details.is_northbound:
             yield problem
         elif southbound and isinstance(direct.details.need, Rebind) and _is_owned(northbound, direct.details.need.port):
             network = ReadNetwork(fetch_in(northbound), fetch_in(southbound))
