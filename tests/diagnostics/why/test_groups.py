@@ -155,7 +155,7 @@ def test_names_are_shell_quoted_in_the_suggested_fix(net):
         outcome = net.sh("node1", f"{line}; ovn-nbctl --preview lsp-del {quoted}" if "check" in line else line)
         assert "\\x1b[2J" in outcome.out + outcome.err and (outcome.out + outcome.err).replace("\n", "").isprintable()
     (remedy,) = json.loads(net.sh("node1", "pyovn why --json vm1 10.0.2.4").out)["remedy"]
-    assert shlex.split(remedy) == ["ovn-nbctl", "lsp-set-enabled", name, "enabled"]
+    assert remedy == r"ovn-nbctl lsp-set-enabled $'x\033[2J; $(y) \342\200\256' enabled"
 
 
 def test_switches_with_the_same_name_are_counted(net):
