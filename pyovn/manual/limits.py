@@ -156,31 +156,7 @@ _PARTS = (
         "If a change has unbound a VM's port, the answer is only a list of recent transactions near the path.",
     ),
     Heading("PYOVN WHY --PROBE"),
-    Entry(
-        "Devices",
-        "The sender needs a kernel device, so vhost-user ports cannot send. "
-        "Replies that a card offloads are not captured.",
-    ),
-    Entry(
-        "IPsec",
-        "Encrypted tunnel packets are not captured, so an answer does not say whether the probe has "
-        "entered the tunnel.",
-    ),
-    Entry(
-        "Bonds",
-        "No request is sent from the MAC address of a bond's member, so a filter of MAC addresses looks like a "
-        "dead next hop.",
-    ),
-    Entry(
-        "Zones",
-        "It reads the databases of one availability zone. Give a target in another zone by its address; "
-        "no host there waits.",
-    ),
-    Entry(
-        "Backends",
-        "Eight source ports are tried, which may miss one of many backends or routes. A ping takes only one of them.",
-    ),
-    Entry("Services", "It sends no router solicitation, and asks the metadata service only by IPv4."),
+    Paragraph("See pyovn-probes(7)."),
     Heading("PYOVN DOCTOR"),
     Entry(
         "OpenFlow flows",

@@ -24,6 +24,7 @@ MODULES = {
     "pyovn-alerts": "alerts",
     "pyovn-checks": "checks",
     "pyovn-limits": "limits",
+    "pyovn-probes": "probes",
     "pyovn-json": "json_keys",
     **dict.fromkeys(("ovn-nb", "ovn-sb", "ovs-vswitchd.conf.db", "ovn-ic-nb", "ovn-ic-sb", "vtep"), "databases"),
 }
