@@ -254,7 +254,8 @@ def _interface_names_port(port: Port, facts: Facts) -> Fault | None:
 
 def _remote_interface_is_usable(port: Port, facts: Facts) -> Fault | None:
     hosts = facts.hosts_with_interface(port)
-    if not hosts:
+    # If the port needs an `iface-id-ver`, the interface probably has another one. The last condition sets it.
+    if not hosts or SwitchPortOptions.iface_id_ver(port.options):
         return None
     titles = some_of([host.title for host in hosts])
     predicate = f"is not bound to a host, although it has an interface on {titles}"
