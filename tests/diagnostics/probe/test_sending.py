@@ -1,6 +1,7 @@
 """`pyovn why --probe` on the sender's host: the replies that count, and the place at which a probe is lost."""
 
 import json
+import re
 
 import pytest
 
@@ -311,11 +312,11 @@ def test_static_mac_binding_of_a_replaced_next_hop_is_named(net):
     nb(net, f"set Static_MAC_Binding {row} override_dynamic_mac=true")
     status, text = probe(net, "vm1 1.1.1.1 icmp")
     assert status == 1, text
-    assert text.startswith("no: the static MAC binding for the next hop 172.16.0.1 of r1-outside has 02:00:00:00:de:ad")
+    # If an earlier test has made the router learn the real address, the databases name the row too, and have a fix.
+    assert re.match(r"no: (the|a) static MAC binding .*of r1-outside has 02:00:00:00:de:ad", text), text
 
 
 @LONG
-@pytest.mark.xfail(reason="only --outside shows that a physical router has a route to a private subnet", strict=True)
 def test_answered_probe_of_a_routed_network_without_nat_is_a_yes(net, undo):
     nb(net, "lr-nat-del r1")
     undo("outside", "ip route del 10.0.1.0/24")

@@ -47,6 +47,8 @@ class Outcome(NamedTuple):
     """The fact about the outside without which no probe can be sent."""
     min_strength: Strength = Strength.SUSPECTS
     """A higher value marks an outcome that locates no loss, but refutes the predicted one."""
+    has_not_left: bool = False
+    """Whether the packet has left this host by no device. That does not locate a loss, but confirms a known cause."""
 
     @property
     def evidence(self) -> Fault:
@@ -97,10 +99,11 @@ def with_outcome(predicted: Answer, outcome: Outcome, result: ProbeResult) -> An
 def _with_known_cause(answer: Answer, reason: Fault, outcome: Outcome) -> Answer:
     """Keep the first line, the row and the fix of the prediction. The probe shows only whether the packet is lost."""
     answer = replace(answer, notes=(outcome.sentence, *answer.notes))
+    fate = LOCATED if outcome.has_not_left else outcome.evidence.fate
     if answer.verdict is UNCONFIRMED:
-        confirmed = replace(reason, row=answer.row or reason.row, remedy=answer.remedy, fate=outcome.evidence.fate)
+        confirmed = replace(reason, row=answer.row or reason.row, remedy=answer.remedy, fate=fate)
         answer = _overturned(answer, confirmed)
-    elif outcome.fate is LOCATED:
+    elif fate is LOCATED:
         answer = replace(answer, verdict=NO, missing=())
 
     # A cloud's change and a fix that has failed its test are in the advice.

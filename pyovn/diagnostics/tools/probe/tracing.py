@@ -148,7 +148,7 @@ class Tracer:
             f"the flows of {last.bridge} on {self._host.name} send {self._subject} to {devices}, and it gets no further"
         )
         advice = f"if {devices} is the right way, check that device, and the conntrack entries and meters of the switch"
-        return Outcome(UNLOCATED, sentence, advice=advice)
+        return Outcome(UNLOCATED, sentence, advice=advice, has_not_left=True)
 
     def _dropped_by_logical_flow(self, step: LogicalStep) -> Outcome:
         deciding = step
