@@ -11,6 +11,14 @@ pyovn why --probe --json vm3 db1 tcp/5432  # 1
 # why with a capture, for which nobody sends a packet (since 26.3.11)
 pyovn why --capture --json vm3 db1 tcp/5432  # 1
 
+# traffic counters (since 26.3.12)
+pyovn traffic --nb=$NB --sb=$SB $KEYS --json --timeout=60
+pyovn metrics --traffic --nb=$NB --sb=$SB $KEYS
+
+# drain and undrain of the only gateway (since 26.3.12)
+pyovn drain --json --timeout=30  # 1
+pyovn undrain --json --timeout=30
+
 # watch
 pyovn check --json --watch=1 policy.txt
 
