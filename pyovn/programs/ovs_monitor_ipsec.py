@@ -9,7 +9,7 @@ from functools import cache, lru_cache
 from pyovn.cli.options import Option
 from pyovn.command_io.ending import entry_point
 from pyovn.core.machine import NEVER
-from pyovn.core.management import IPSEC_PROBLEMS, CommandError
+from pyovn.core.management import IPSEC_FAILURE, IPSEC_PROBLEMS, CommandError
 from pyovn.core.number import whole_number
 from pyovn.core.paths import default_ovs_db
 from pyovn.daemons.process import ProgramError
@@ -74,7 +74,7 @@ class Monitor:
         try:
             self._apply(configuration(self._tunnels, SwitchSettings.ipsec_skb_mark(self._other_config)))
         except StrongSwanError as error:
-            problems.add(f"tunnels may be unencrypted until strongSwan accepts the configuration: {error}")
+            problems.add(f"{IPSEC_FAILURE}: {error}")
         for problem in sorted(problems - self._problems):
             log.error("%s", problem)
         self._problems = problems

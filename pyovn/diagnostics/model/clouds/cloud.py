@@ -64,6 +64,10 @@ class Cloud:
         """The cloud's object behind one of its rows, such as `floating IP ID`; empty if there is none."""
         return ""
 
+    def router_title(self, name: str) -> str:
+        """The name for the group of VMs behind one of the cloud's routers; empty if there is none."""
+        return self.describe(nb.LogicalRouter, name, {})
+
     def describe_holder(self, table: type[Table], name: str, acl_ids: Ids) -> str:
         """Like `describe`, for the switch or port group that has an ACL with these `external_ids`."""
         return self.describe(table, name, {})

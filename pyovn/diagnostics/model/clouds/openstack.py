@@ -108,6 +108,9 @@ class OpenStack(Cloud):
                 return f"{kind} {ids[key]}"
         return f"{_KIND_BY_TABLE[table]} {_id(name)}" if table in _KIND_BY_TABLE else ""
 
+    def router_title(self, name: str) -> str:
+        return _id(name)
+
     def describe_holder(self, table: type[Table], name: str, acl_ids: Ids) -> str:
         return (
             f"firewall group {_id(name)}"

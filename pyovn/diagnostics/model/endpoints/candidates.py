@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from pyovn.diagnostics.model.clouds.cloud import Rank
-from pyovn.diagnostics.model.clouds.known import CLOUDS, describe, owner_of
+from pyovn.diagnostics.model.clouds.known import CLOUDS, owner_of
 from pyovn.diagnostics.model.database.ports import JOINED, LogicalPort
 from pyovn.diagnostics.model.endpoints.directory import directory_of
 from pyovn.diagnostics.model.network.view import MACHINES, ReadNetwork, datapath_of
@@ -69,7 +69,8 @@ def cloud_routers(network: ReadNetwork, text: str) -> Iterator[Candidate]:
     meanings = directory_of(network).meanings(nb.LogicalRouter, text)
     for row in network.southbound.where(sb.DatapathBinding):
         datapath = datapath_of(row)
-        router = describe(nb.LogicalRouter, datapath.name, {}).removeprefix("router ") if datapath.is_router else ""
+        cloud = owner_of(datapath.name, {}) if datapath.is_router else None
+        router = cloud.router_title(datapath.name) if cloud else ""
         rank = Rank.ID if text == router else meanings.get(datapath.northbound)
         if not router or rank is None or text == datapath.name:
             continue

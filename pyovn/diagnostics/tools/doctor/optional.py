@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import command
-from pyovn.core.management import IPSEC_PROBLEMS
+from pyovn.core.management import IPSEC_FAILURE, IPSEC_PROBLEMS
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
 )
@@ -56,7 +56,7 @@ def ipsec(node: Node) -> Iterator[Fault]:
                 command("ovs-ctl", "start-ovs-ipsec"),
             )
         return
-    if failure := next((line for line in problems if "strongSwan" in line), None):
+    if failure := next((line for line in problems if line.startswith(IPSEC_FAILURE)), None):
         fix = command("systemctl", "start", "strongswan", advice="if it runs already, its log has the reason")
         yield host_fault("strongSwan is stopped, or refuses the configuration of the tunnels", failure, fix)
     if mistakes := [line for line in problems if line != failure]:
