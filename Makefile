@@ -17,7 +17,7 @@ PYTHONS ?= 3.12 3.14
 CLOUDS ?= $(patsubst tests/clouds/test_%.py,%,$(wildcard tests/clouds/test_*.py))
 # The release that the soak and `make test-previous` run: the newest commit in the changelog's table.
 PREVIOUS ?= $(shell sed -n 's/^| [0-9.]* | `\(.*\)` |$$/\1/p' CHANGELOG.md | head -n 1)
-BUNDLE := dist/pyovn-bundle-$(shell sed -n 's/^__version__ = "\(.*\)"$$/\1/p' pyovn/__init__.py)-x86_64.tar.gz
+BUNDLE := dist/pyovn-bundle-$(shell sed -n 's/^__version__ = "\(.*\)"$$/\1/p' pyovn/__init__.py)-$(shell uname -m).tar.gz
 IMAGE ?= localhost/pyovn
 BUILDER ?= $(if $(shell command -v podman),podman,buildah)
 LOCK := requirements-dev.txt
@@ -26,7 +26,7 @@ BUILT := build/compiled-O$(or $(PYOVN_OPT_LEVEL),2)$(if $(findstring sanitize,$(
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-previous test-previous-quick test-dist dist bundle unpack-bundle deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
+.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-arm64 test-clients test-clouds soak test-previous test-previous-quick test-dist dist bundle tools-file unpack-bundle deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -94,6 +94,11 @@ test-uplinks: $(VENV)/.developing system  ## Test LACP, STP, IPsec and a gateway
 	tests/kernels/run.sh $(firstword $(KERNELS)) tests/clouds/enter.sh $(BIN)/python -m pytest tests/integration/test_gateway_module.py
 	tests/kernels/run.sh $(firstword $(KERNELS)) bash -c 'modprobe openvswitch && tests/clouds/enter.sh $(BIN)/python -m pytest tests/integration/test_gateway_copies.py -k survive'
 
+# Builds the bundle and the single file on an emulated Arm64, and runs them under its kernel. It needs root and micromamba.
+test-arm64:  ## Test the bundle and the tools on an emulated Arm64
+	@sh tests/integration/system.sh debootstrap qemu-user-static qemu-system-arm cpio kmod xz-utils
+	bash tests/kernels/arm64.sh
+
 test-kernel-%:
 	for script in $(KERNEL_SCRIPTS); do tests/kernels/run.sh $* bash tests/kernels/$$script.sh || exit 1; done
 
@@ -112,6 +117,12 @@ dist: $(VENV)/.developing  ## Build the release files
 # The archive for /opt/pyovn, in dist/. It needs micromamba. PYOVN_COMPILED=0 leaves out the compiled modules.
 bundle:  ## Build the archive with its own Python
 	$(PYTHON) release/bundle.py dist
+
+# The command `pyovn` as one file for this machine's architecture, in dist/. `make dist` builds it too.
+tools-file:  ## Build the tools as one file
+	rm -f dist/pyovn_tools-*.whl
+	$(PYTHON) -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir dist ./tools
+	$(PYTHON) release/one_file.py dist/pyovn_tools-*.whl
 
 # For the clouds and the soak: PYOVN_INSTALLATION=build/bundle/pyovn/current.
 unpack-bundle: $(BUNDLE)  ## Unpack the compiled bundle into build/bundle

@@ -33,6 +33,7 @@ PYTHON_VERSION = "3.11"
 PYTHON = f"python{PYTHON_VERSION}"
 PACKAGES = f"lib/{PYTHON}/site-packages"
 GLIBC = (2, 28)
+MACHINE = platform.machine()
 SOURCES = ("pyovn", "launchers", "setup.py", "pyproject.toml", "README.md", "LICENSE", "NOTICE")
 UNUSED = (
     "__pycache__", "site-packages", "config-3*", "test", "_test*", "*_test.*", "xxlimited*", "_xx*", "ensurepip",
@@ -100,7 +101,7 @@ def machine_code(build):
 def install_pyovn(conda, wheel, build):
     packages = build / PACKAGES
     tags = ("linux", "manylinux2014", "manylinux_{}_{}".format(*GLIBC))
-    wheels = ("--only-binary=:all:", *(f"--platform={tag}_x86_64" for tag in tags))
+    wheels = ("--only-binary=:all:", *(f"--platform={tag}_{MACHINE}" for tag in tags))
     pip(conda, "install", "--no-compile", "--target", packages, *wheels, "-c", ROOT / "requirements-dev.txt", wheel)
     for record in packages.glob("*.dist-info/direct_url.json"):
         record.unlink()
@@ -178,8 +179,8 @@ def pack(build, file):
 
 
 def main(folder, wheel=None):
-    if platform.machine() != "x86_64" or not all(map(shutil.which, ("micromamba", "objdump", "strip"))):
-        sys.exit("make bundle: this needs x86-64, micromamba and binutils")
+    if MACHINE not in ("x86_64", "aarch64") or not all(map(shutil.which, ("micromamba", "objdump", "strip"))):
+        sys.exit("make bundle: this needs x86-64 or Arm64, micromamba and binutils")
     os.makedirs(folder, exist_ok=True)
     with tempfile.TemporaryDirectory() as work:
         conda = Path(work, "conda")
@@ -198,7 +199,7 @@ def main(folder, wheel=None):
         run(build / "bin/pyovn", "--version")
 
         name = f"pyovn-bundle-{__version__}"
-        archive = Path(work, f"{name}-x86_64.tar.gz")
+        archive = Path(work, f"{name}-{MACHINE}.tar.gz")
         pack(build, archive)
         for old in Path(folder).glob("pyovn-bundle-*"):
             old.unlink()

@@ -31,8 +31,9 @@ def check_machine(archive):
     )
     if PYTHON not in supported:
         refuse(f"this file needs Python {supported[0]} to {supported[-1]}, and this is {PYTHON}")
-    if platform.machine() != "x86_64" or platform.libc_ver()[0] != "glibc":
-        refuse("this file needs x86-64 Linux with glibc")
+    machine = archive.read("machine").decode()
+    if platform.machine() != machine or platform.libc_ver()[0] != "glibc":
+        refuse(f"this file needs {machine} Linux with glibc")
 
 
 def private_cache():

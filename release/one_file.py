@@ -1,5 +1,5 @@
-"""`one_file.py WHEEL`: packs the tools' wheel and its dependencies into one executable file beside it, for x86-64 Linux
-with glibc.
+"""`one_file.py WHEEL`: packs the tools' wheel and its dependencies into one executable file beside it, for Linux with
+glibc on this machine's architecture.
 
 The file is a zip archive with `launcher.py` as its main module, the directory `any`, and a directory such as `3.11` for
 each version of Python that msgspec has a wheel for.
@@ -8,6 +8,7 @@ each version of Python that msgspec has a wheel for.
 from __future__ import annotations
 
 import hashlib
+import platform
 import shutil
 import subprocess
 import sys
@@ -17,6 +18,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 PYTHONS = ("3.11", "3.12", "3.13", "3.14", "3.15")
+MACHINE = platform.machine()
 CONSTRAINTS = HERE.parent / "requirements-dev.txt"
 
 
@@ -30,7 +32,7 @@ def install(target: Path, python: str, *packages: str | Path) -> None:
         "--constraint",
         CONSTRAINTS,
     ]
-    machine = ["--platform=manylinux2014_x86_64", f"--python-version={python}"]
+    machine = [f"--platform=manylinux2014_{MACHINE}", f"--python-version={python}"]
     subprocess.run(
         [sys.executable, "-m", "pip", "install", *options, *machine, "--target", target, *packages], check=True
     )
@@ -55,8 +57,9 @@ def main(wheel: Path) -> None:
         for python in PYTHONS:
             install(root / python, python, "msgspec")
         shutil.copy(HERE / "launcher.py", root / "__main__.py")
+        (root / "machine").write_text(MACHINE)
         (root / "name").write_text(f"tools-{version}-{digest(root)}")
-        target = wheel.with_name(f"pyovn-tools-{version}-x86_64.pyz")
+        target = wheel.with_name(f"pyovn-tools-{version}-{MACHINE}.pyz")
         zipapp.create_archive(root, target, "/usr/bin/env python3", compressed=True)
         target.chmod(0o755)
 

@@ -83,6 +83,7 @@ def all_suites(options, commit):
     yield from cloud_suites(options.clouds, SOURCES if options.uncompiled else BUNDLE)
     # Those suites resume by themselves, so each commit needs its own directory.
     yield from upstream_suites(options.records / f"upstream-{commit}-{modules}", options.kernels, modules)
+    yield Suite("test-arm64", ("test-arm64",), OWN_BUILD, (ROOT,))
     yield Suite("fuzz-compiled", ("fuzz-compiled",), OWN_BUILD)
     yield Suite("test-clients", ("test-clients",), OWN_BUILD, (ROOT,), os.environ.get("CLIENTS", ""))
 

@@ -1,12 +1,13 @@
 #!/bin/bash
 # Run a command as root under one of Debian's kernels, in QEMU's software emulation and without a network.
 #
-#   guest.sh [-r FOLDER]... [-w FOLDER]... [-s] [-c] [-t SECONDS] KERNEL [COMMAND [ARG...]]
+#   guest.sh [-r FOLDER]... [-w FOLDER]... [-a ROOT] [-s] [-c] [-t SECONDS] KERNEL [COMMAND [ARG...]]
 #
 #   KERNEL     6.1 or 6.12 (Debian's newest of that series), or the file name of a linux-image .deb
 #   COMMAND    without one, the kernel is only fetched and unpacked, the one step that needs a network
 #   -r FOLDER  visible at the same path; what the guest writes there is lost. /usr always is.
 #   -w FOLDER  visible at the same path, and writable
+#   -a ROOT    emulate Arm64, with /usr and /etc of this Debian tree. KERNEL must be a file, and the tree must have busybox-static
 #   -s         systemd is process 1
 #   -c         the guest's clock counts instructions (1 ns each), so this machine's load causes no time-outs there
 #   -t SECONDS the limit for the whole run (1800)
@@ -17,11 +18,13 @@
 set -euo pipefail
 
 cache=${GUEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/guest-kernel}
-readable=(/usr) writable=() first=/job/main clock=() limit=1800
-while getopts r:w:sct: option; do
+readable=() writable=() first=/job/main clock=() limit=1800
+system= emulator=(qemu-system-x86_64 -cpu Nehalem,+rdrand) serial=ttyS0
+while getopts r:w:a:sct: option; do
     case $option in
         r) [ "$OPTARG" = /usr ] || readable+=("$(realpath -s "$OPTARG")") ;;
         w) writable+=("$(realpath -s "$OPTARG")") ;;
+        a) system=$(realpath "$OPTARG") emulator=(qemu-system-aarch64 -machine virt -cpu neoverse-n1) serial=ttyAMA0 ;;
         s) first="/lib/systemd/systemd --unit=job.service" ;;
         c) clock=(-icount shift=0) ;;
         t) limit=$OPTARG ;;
@@ -29,7 +32,7 @@ while getopts r:w:sct: option; do
     esac
 done
 shift $((OPTIND - 1))
-[ $# -ge 1 ] || { sed -n '2,16s/^# \?//p' "$0" >&2; exit 125; }
+[ $# -ge 1 ] || { sed -n '2,17s/^# \?//p' "$0" >&2; exit 125; }
 wanted=$1 kernel=$cache/$(basename "$1" .deb)
 shift
 work=$(mktemp -d)
@@ -47,8 +50,8 @@ prepare() { # The kernel, and the part of the initial RAM disk that all runs sha
         { echo "apt knows no kernel $wanted" >&2; exit 125; }
     mkdir -p "$kernel/initrd/modules"
     unpack "$package" "$kernel"
-    unpack busybox-static "$work/busybox"
-    cp "$(find "$work/busybox" -type f -path '*/bin/busybox')" "$kernel/initrd/"
+    [ -n "$system" ] || unpack busybox-static "$work/busybox"
+    cp "$(find "${system:-$work/busybox}" -type f -path '*/bin/busybox')" "$kernel/initrd/"
     [ -e "$kernel/lib" ] || ln -s usr/lib "$kernel/lib"
     release=$(ls "$kernel/lib/modules")
     depmod -b "$kernel" "$release"
@@ -70,7 +73,7 @@ chmod 1777 "$root/tmp" "$root/var/tmp"
 ln -s usr/{bin,sbin,lib,lib64} "$root/"
 ln -s /run "$root/var/run"
 for name in passwd group alternatives ld.so.cache protocols services iproute2 os-release; do
-    [ ! -e "/etc/$name" ] || cp -a "/etc/$name" "$root/etc/"
+    [ ! -e "$system/etc/$name" ] || cp -a "$system/etc/$name" "$root/etc/"
 done
 echo "127.0.0.1 localhost guest" >"$root/etc/hosts"
 : >"$root/etc/machine-id"
@@ -86,6 +89,7 @@ share() { # HOW FOLDER PLACE
     shares+=(-virtfs "local,path=$2,mount_tag=$tag,$options")
     mounts+="$1 $tag ${3@Q}"$'\n'
 }
+share readable "$system/usr" /usr
 for folder in "${readable[@]}"; do share readable "$folder" "$folder"; done
 share readable "$kernel/lib/modules" /usr/lib/modules
 for folder in "${writable[@]}"; do share writable "$folder" "$folder"; done
@@ -129,12 +133,12 @@ chmod +x "$work/initrd/init" "$root/job/main"
 (cd "$work/initrd" && find . | cpio --quiet -o -H newc -R 0:0) >"$work/initrd.cpio"
 
 console=${GUEST_CONSOLE:-$work/console}
-timeout --foreground "$limit" qemu-system-x86_64 -accel tcg "${clock[@]}" -cpu Nehalem,+rdrand -smp "${GUEST_PROCESSORS:-1}" -m 2560 \
+timeout --foreground "$limit" "${emulator[@]}" -accel tcg "${clock[@]}" -smp "${GUEST_PROCESSORS:-1}" -m 2560 \
     -nodefaults -nic none -display none -no-reboot -serial "file:$console" "${shares[@]}" \
     -device virtio-serial -chardev stdio,id=output,signal=off -device virtserialport,chardev=output,nr=1 \
     -chardev "file,id=status,path=$work/status" -device virtserialport,chardev=status,nr=2 \
     -kernel "$kernel"/boot/vmlinuz-* -initrd "$work/initrd.cpio" \
-    -append "console=ttyS0 loglevel=5 panic=-1 mitigations=off norandmaps nowatchdog no_timer_check cryptomgr.notests init_on_alloc=0" \
+    -append "console=$serial loglevel=5 panic=-1 mitigations=off norandmaps nowatchdog no_timer_check cryptomgr.notests init_on_alloc=0" \
     ${GUEST_QEMU:-} <>"$(mkfifo "$work/input" && echo "$work/input")" || true
 [ -s "$work/status" ] || { echo "the guest did not finish; its console:"; sed "/Kernel panic/q" "$console" | tail -n 20; exit 125; } >&2
 exit "$(cat "$work/status")"

@@ -12,16 +12,16 @@ import pytest
 LAUNCHER = Path(__file__).resolve().parents[2] / "release/launcher.py"
 MODULE = "any/pyovn/programs/pyovn.py"
 PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
+MACHINE = platform.machine()
 
-pytestmark = pytest.mark.skipif(
-    (platform.machine(), platform.libc_ver()[0]) != ("x86_64", "glibc"), reason="needs x86-64 with glibc"
-)
+pytestmark = pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="needs glibc")
 
 
-def pack(folder, python=PYTHON):
+def pack(folder, python=PYTHON, machine=MACHINE):
     files = {
         "__main__.py": LAUNCHER.read_text(),
         "name": "tools",
+        "machine": machine,
         MODULE: "def main():\n    print('answer')\n",
         f"{python}/empty": "",
     }
@@ -62,3 +62,8 @@ def test_damaged_cache_is_repaired(tmp_path, pattern, damage):
 def test_refusal_does_not_have_the_exit_status_of_no(tmp_path):
     pack(tmp_path, "3.99")
     assert run(tmp_path) == (2, f"pyovn: this file needs Python 3.99 to 3.99, and this is {PYTHON}\n")
+
+
+def test_file_for_another_architecture_is_refused(tmp_path):
+    pack(tmp_path, machine="s390x")
+    assert run(tmp_path) == (2, "pyovn: this file needs s390x Linux with glibc\n")
