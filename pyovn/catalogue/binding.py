@@ -252,14 +252,15 @@ def _interface_names_port(port: Port, facts: Facts) -> Fault | None:
     return port.fault(Kind.MISSING_INTERFACE, predicate, "name", interface_fix(unnamed.device, _interface_ids(port)))
 
 
-def _remote_interface_is_usable(port: Port, facts: Facts) -> Fault | None:
+def _remote_interface_has_version(port: Port, facts: Facts) -> Fault | None:
+    """A permitted host that has the interface, and does not bind the port, misses the `iface-id-ver`."""
     hosts = facts.hosts_with_interface(port)
-    # If the port needs an `iface-id-ver`, the interface probably has another one. The last condition sets it.
-    if not hosts or SwitchPortOptions.iface_id_ver(port.options):
+    if not hosts or not SwitchPortOptions.iface_id_ver(port.options):
         return None
     titles = some_of([host.title for host in hosts])
-    predicate = f"is not bound to a host, although it has an interface on {titles}"
-    return port.fault(Kind.UNCLAIMED_PORT, predicate, "name", command("pyovn", "doctor", host=titles))
+    predicate = f"is not bound to a host, although it has an interface on {titles}; {_needed_ids(port)}"
+    fix = interface_fix(Blank("DEVICE"), _interface_ids(port)).but(host=titles)
+    return port.fault(Kind.UNCLAIMED_PORT, predicate, "name", fix)
 
 
 def _hosts_keep_up(port: Port, facts: Facts) -> Fault | None:
@@ -421,7 +422,7 @@ _BY_TYPE: dict[str, Sequence[Condition]] = {
         _local_interface_is_usable,
         _has_own_vm,
         _interface_names_port,
-        _remote_interface_is_usable,
+        _remote_interface_has_version,
         _hosts_keep_up,
         _has_interface,
     ),

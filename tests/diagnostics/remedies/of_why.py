@@ -361,7 +361,7 @@ _FURTHER = {
         "node2# ovs-vsctl set Interface vm3 external_ids:iface-id=vm3",
         "why vm1 vm3",
         "although it has an interface on node2",
-        then="node2# ovs-vsctl set Interface vm3 external_ids:iface-id-ver=2",
+        "DEVICE=vm3",
     ),
     "ACL against DHCP": Case("acl-add web from-lport 9 udp drop", "why vm3 dhcp", "drops", setup=DHCP),
     "ACL against DNS": Case(

@@ -106,10 +106,8 @@ MISTAKES = (
     Mistake(
         "requested on an unknown host",
         "set Logical_Switch_Port vm1 options:requested-chassis=hv7",
-        "vm1 may only be on host hv7, which does not exist, or whose ovn-controller has been stopped; "
-        "the hosts are node1, node2",
-        "ovn-nbctl remove Logical_Switch_Port vm1 options requested-chassis  # only if the name is wrong; "
-        "otherwise run ovn-ctl start_controller there",
+        "vm1 may only be on host hv7, but its interface is on node1",
+        "ovn-nbctl set Logical_Switch_Port vm1 options:requested-chassis=node1",
     ),
     Mistake(
         "requested on another host",

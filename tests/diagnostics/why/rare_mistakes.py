@@ -193,10 +193,8 @@ RARE_MISTAKES = (
     Mistake(
         "backend on no host",
         f"{BALANCER} -- lsp-set-options vm2 requested-chassis=node9",
-        "vm2 may only be on host node9, which does not exist, or whose ovn-controller has been stopped; "
-        "the hosts are node1, node2",
-        "ovn-nbctl remove Logical_Switch_Port vm2 options requested-chassis  # only if the name is wrong; "
-        "otherwise run ovn-ctl start_controller there",
+        "vm2 may only be on host node9, but its interface is on node2",
+        "ovn-nbctl set Logical_Switch_Port vm2 options:requested-chassis=node2",
         **BALANCED,
     ),
     Mistake(
