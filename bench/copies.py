@@ -7,7 +7,8 @@ written straight into the active gateway's table. The short ones are real, and p
 ovn-controller and ovs-vswitchd together.
 
 With `--kernel 6.1`, it runs on the module of that Debian kernel in QEMU. The clock there counts instructions, so 1 % of
-a core means ten million instructions a second.
+a core means ten million instructions a second. A real core runs several times as many. So a run on eBPF also
+measures the scans of Linux's own table, which are nearly all of the cost on the module.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
+from pyovn.controller.copying.scans import Scans
 from pyovn.controller.copying.table import WRITES_A_TURN, Write
 from pyovn.controller.kernel.conntrack_table import KernelTable
 from pyovn.openflow.message import OF15, Hello
@@ -50,6 +52,10 @@ SHORT_PORT = 7000
 DAY_S = 86400
 
 
+def has_module() -> bool:
+    return Path("/sys/module/openvswitch").exists()
+
+
 def lasting_record(number: int, zone: int) -> bytes:
     client = (0x0A000100 + number % 200).to_bytes(16)
     server = (0xC6336400 + number // PORTS).to_bytes(16)
@@ -63,7 +69,7 @@ def lasting_record(number: int, zone: int) -> bytes:
 def fill(gateway: Host, count: int) -> None:
     zones = dict(line.split() for line in gateway.sh("ovn-appctl -t ovn-controller ct-zone-list").splitlines())
     zone = int(zones["r0_snat"])
-    if Path("/sys/module/openvswitch").exists():
+    if has_module():
         fill_kernel(gateway, count, zone)
     else:
         fill_switch(gateway, count, zone)
@@ -185,6 +191,25 @@ def first_copy(net: Gateways, count: int) -> None:
     print(f"BFD sessions: {'unchanged' if bfd_flaps(net) == sessions else 'disturbed'}", flush=True)
 
 
+def report_kernel_scans(gateway: Host, count: int) -> None:
+    """The pause between two scans grows with the table, so their share of a core does not."""
+    fill_kernel(gateway, count, zone=1)
+    scans = Scans()
+    scans.add(1, set())
+    with inside(gateway.namespace), closing(KernelTable()) as table:
+        # The first scan finds all connections to be new, and does not count.
+        for _ in range(2):
+            began_s = time.thread_time()
+            scans.begin()
+            while scans.zones:
+                table.scan(scans.zones)
+                _, part = table.turn()
+                scans.receive(part, 0, table.cost_s)
+            busy_s = time.thread_time() - began_s
+    share = busy_s / (busy_s + scans.due())
+    print(f"Scans of Linux's table: {busy_s:.2f} s each, {100 * share:.1f} % of a core")
+
+
 def run_in_guest(options: argparse.Namespace) -> None:
     own = [sys.executable, "bench/copies.py", f"--short={options.short}", f"--seconds={options.seconds}"]
     # The guest has little memory, so its default table is too small.
@@ -204,7 +229,7 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=30)
     parser.add_argument("--kernel")
     options = parser.parse_args()
-    if options.kernel and not Path("/sys/module/openvswitch").exists():
+    if options.kernel and not has_module():
         run_in_guest(options)
     if reason := missing("ip", "ethtool"):
         print(f"skipped: this benchmark {reason}")
@@ -219,6 +244,8 @@ def main() -> None:
         report_load(net, "Without the setting", options.seconds, options.short)
         first_copy(net, options.connections)
         report_load(net, "With it", options.seconds, options.short)
+        if not has_module():
+            report_kernel_scans(net.standby, options.connections)
 
 
 if __name__ == "__main__":
