@@ -226,6 +226,10 @@ class Cloud(LabSite):
         """The name, host and switch of each VM that starts on demand, and has not yet."""
         return []
 
+    def unbound_vms(self) -> list[str]:
+        """The names of a cloud's VMs that cannot start on demand, because their ports have no host or are deleted."""
+        return []
+
     def take_notes(self) -> list[str]:
         """Remove and return the sentences about things that have started on demand, but differently than expected."""
         return []

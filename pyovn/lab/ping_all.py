@@ -27,6 +27,7 @@ LeftOut = dict[str, list[str]]
 
 def ping_table(cloud: Cloud, names: Sequence[str]) -> Outcome:
     """Ping each of the named VMs from each other one. Without names, all VMs take part."""
+    cloud.catch_up()
     left_out: LeftOut = {}
     chosen = [cloud.find(name) for name in names] or _all_vms(cloud, left_out)
     vms = []
@@ -56,6 +57,8 @@ def _all_vms(cloud: Cloud, left_out: LeftOut) -> list[Vm]:
         else:
             left_out.setdefault("stopped", []).append(vm.name)
 
+    if unbound := cloud.unbound_vms():
+        left_out["without a bound port"] = unbound
     dormant = [name for name, _, _ in cloud.dormant_vms()]
     if len(dormant) > MAX_STARTED:
         left_out[f"because more than {MAX_STARTED} VMs start only if you name them"] = dormant

@@ -34,6 +34,7 @@ STARTING_S = 1.0
 """The seconds that the prompt waits for a real iperf3 server or tcpdump to start."""
 NOTICEABLE_S = 0.1
 IPERF_PORT = 5299
+PASTED_PROMPT = "lab> "
 LATER_COMMANDS = ("remove", "migrate", "drain", "problems", "preview", "doctor")
 """Earlier releases allowed these names for VMs. Such a VM hides the command."""
 
@@ -92,7 +93,7 @@ class Prompt:
         )
 
     def run(self, line: str) -> Outcome:
-        first, rest = [*line.split(None, 1), "", ""][:2]
+        first, rest = [*line.strip().removeprefix(PASTED_PROMPT).split(None, 1), "", ""][:2]
         if not first or first.startswith("#"):
             return Outcome()
         waited_before_s = self.cloud.waited_s
@@ -248,7 +249,11 @@ def add_vm(prompt: Prompt, words: list[str]) -> Outcome:
     vm = prompt.cloud.run_vm_command(words)
     prompt.typed.append(" ".join(["vm", *words]))
     addresses = ", ".join(map(str, vm.addresses)) or "no address"
-    return Outcome(f"{vm.name} runs on {vm.host}, with {addresses}\n")
+    network = vm.switch.physical_network
+    warning = ""
+    if network and network not in prompt.cloud.bridge_mappings(vm.host):
+        warning = f"warning: {vm.host} does not reach the physical network {network}\n"
+    return Outcome(f"{vm.name} runs on {vm.host}, with {addresses}\n", warning)
 
 
 def ping_all(prompt: Prompt, words: list[str]) -> Outcome:

@@ -6,12 +6,14 @@ from pyovn.manual.page import Entry, Heading, Paragraph
 
 TRAFFIC = (
     Heading("PORTS"),
+    Paragraph("""A packet that the sender's device has not yet split into segments counts once, with one header."""),
     Paragraph("""VMs, containers and local ports such as Neutron's metadata port have counters. A virtual port's
         packets count for its parent."""),
     Paragraph("""A `localnet` port has counters too. There, `in` means from the physical network, and each host
         counts the broadcasts that it receives."""),
     Paragraph("""During a live migration, packets for the VM can be delivered on both hosts. Each copy counts."""),
     Heading("GATEWAY PORTS AND FLOATING IPS"),
+    Paragraph("""A gateway port has the tenant of its router's interfaces, if they agree."""),
     Paragraph("""The gateway ports are the distributed gateway ports and the ports of gateway routers, if their
         switch has a `localnet` port."""),
     Paragraph("""With `gateway_mtu`, the router's "packet too big" errors count as `in` too. Upstream's userspace
@@ -113,11 +115,22 @@ LIMITS = (
         changes a host through the lab's sockets starts none."""),
     Paragraph("""A VM first starts with the settings that it had when the copy was made, even if you have changed
         its port since, or if DHCP would give it none."""),
+    Paragraph("""If a NAT address, a VIP or a subnet without SNAT needs a route on the physical router, the copy adds
+        that route and prints a note. With a tenant's two gateways, it also starts the third host that they need for
+        failover."""),
+    Paragraph("""If a host maps a bridge to a name that no port uses, and lacks exactly one physical network, the copy
+        cables that bridge to the lacking network."""),
     Heading("THE LAB'S SHELL"),
     Paragraph("""The shell refuses the syntax of bash that it lacks. But it does not expand braces in a word that
         has `=`, because such a word is usually a map for `ovs-vsctl`. In `${NAME:-"a  b"}` without quotes around
         it, the inner quotes do not prevent the splitting into words."""),
     Heading("GATEWAYS THAT YIELD OR COPY CONNECTIONS"),
+    Paragraph("""A gateway does not yield to one that has a failed uplink which works here, a bridge without a card
+        where this gateway has one, or a broken tunnel to a host that this gateway reaches. Nor is it drained to one
+        that has lost the southbound database while this gateway still has it."""),
+    Paragraph("""A gateway whose `ovn-controller` has restarted without the southbound database neither yields nor
+        returns."""),
+    Paragraph("""Connections that begin while two gateways are both active, as during a partition, can break."""),
     Paragraph("""While the controller of the next gateway is stopped, a failure of that gateway's uplink is not
         noticed. The ports return two minutes after its last answer."""),
     Paragraph("""An ARP probe has the source 0.0.0.0. A next hop that checks its own address for duplicates while it
@@ -128,6 +141,16 @@ LIMITS = (
         timeout."""),
     Paragraph("""A network also counts as having lost its carrier when its cards go down for the third time in 30
         seconds, however briefly."""),
+    Heading("OTHER RELEASES OF OVN"),
+    Paragraph("""If an older schema lacks a column that a daemon would write, the daemon leaves the column out, and
+        logs that once."""),
+    Paragraph("""Under the next release's `ovn-northd`, `ovn-controller` answers no ARP requests for EVPN. It accepts
+        logical pipelines of up to 98 ingress and 78 egress tables."""),
+    Paragraph("""`ovn-northd` does not wait for an old host that left before `ovn-northd` started."""),
+    Paragraph("""With multicast snooping, a host's VMs miss their groups' traffic after `ovn-controller` is replaced,
+        until the next query. The same happens after any restart."""),
+    Heading("ARCHIVES"),
+    Paragraph("""If a zone has several copies in an archive, `--history` searches the newest."""),
     Heading("BACKENDS ON DEAD HOSTS"),
     Paragraph("""The last backend that a VIP has in use stays in use."""),
     Paragraph("""A witness does not count if the backend's host reports the same session as down, or has applied a

@@ -36,21 +36,11 @@ def test_openstack_guide_can_be_pasted_into_the_lab_of_its_sample():
     prompt = Prompt(copy_of(BROKEN_DATABASES), None)
 
     def paste(step):
-        outcome = prompt.run(step.command if step.host == LAB_PROMPT else f"{step.host}# {step.command}")
+        outcome = prompt.run(f"lab> {step.command}" if step.host == LAB_PROMPT else f"{step.host}# {step.command}")
         return WAITED.sub("", outcome.err) + outcome.out
 
     play(paste, OPENSTACK)
-
-
-def test_repair_of_the_bridge_mapping_lets_packets_pass():
-    """This needs the healthy cloud, whose copy has cabled the bridge to the right network."""
-    net = copy_of(NEUTRON_DATABASES)
-    net.find("web3")
-    net.configure_host("h1.cloud.test", {"ovn-bridge-mappings": "pubilc:br-ex"})
-    assert not passes(net, "internet", "172.24.4.148", "tcp/80")
-    repair = steps(OPENSTACK, "A floating IP does not answer")[1]
-    net.must(repair.host, repair.command)
-    assert passes(net, "internet", "172.24.4.148", "tcp/80")
+    assert passes(prompt.cloud, "internet", "172.24.4.148", "tcp/80")
 
 
 @pytest.mark.essential
@@ -74,6 +64,9 @@ def test_pages_about_the_healthy_openstack_show_real_output(tmp_path):
     reader = Reader(copy_of(NEUTRON_DATABASES), tmp_path)
     play(reader, "docs/guides/diagnose.md", "Take a copy", "Look around", "Ask a first question")
     play(reader, "docs/reference/clouds.md")
+    # That page is about a cloud whose instances run.
+    reader.net.find("web1")
+    reader.net.find("db1")
     play(reader, NEUTRON, "Check the result")
 
 
@@ -86,6 +79,7 @@ def test_readme_shows_a_real_failover(tmp_path):
     play(Reader(copy_of(NEUTRON_DATABASES), tmp_path), "README.md", "Rehearse in a copy")
 
 
+@pytest.mark.essential
 def test_pages_about_kubernetes_show_real_output(tmp_path):
     copying = 'cp -r "$(pyovn sample kubernetes)" zones'
     assert f"`{copying}`" in (ROOT / KUBERNETES).read_text()

@@ -47,3 +47,12 @@ def test_large_copy_starts_only_the_named_vms(monkeypatch):
     assert "more than 3 VMs start only if you name them" in prompt.run("pingall").err
     assert prompt.run("pingall web1 web3").status == 0
     assert "only if you name them: " in prompt.run("pingall").out
+
+
+@pytest.mark.ci_only
+def test_vms_of_a_copy_whose_ports_are_unbound_or_deleted_are_named():
+    prompt = Prompt(copy_of(SAMPLES["broken-openstack"]), None)
+    assert prompt.run("ovn-nbctl lsp-del bca06973-b3b6-4be4-b2fe-8eda8e12e3d0").status == 0
+    *_, left_out, total = prompt.run("pingall").out.splitlines()
+    assert sorted(left_out.removeprefix("left out, without a bound port: ").split(", ")) == ["db1", "fast1", "renamed"]
+    assert total == "6 of 6 pairs reach each other"

@@ -128,6 +128,7 @@ def test_empty_topology_file_gets_a_warning(tmp_path, capsys):
         ("doctor node2", "passed: switch"),
         ("doctor", "passed: "),
         ("node2# hostname", "node2"),
+        ("lab> node2 hostname", "node2"),
     ],
 )
 def test_tools_and_pasted_prompts_work_without_a_host_in_front(line, printed):

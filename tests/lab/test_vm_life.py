@@ -212,3 +212,5 @@ def test_new_vm_gets_a_host_that_works_and_has_its_physical_network():
     assert net.vm("a", "pub").host == "node2"
     net.stop("node3", "ovn-controller")
     assert net.vm("b", port="spare").host == "node2"
+    net.stop("node2")
+    assert Prompt(net, None).run("vm c switch=pub").err == "warning: node1 does not reach the physical network wire\n"

@@ -272,6 +272,16 @@ class CloudCopy(Network):
         names = [name for name in self._layout().ports if name in self.homes]
         return [(self._port_names.get(name, name), self.homes[name], self.switch_with(name)) for name in names]
 
+    @locked
+    def unbound_vms(self) -> list[str]:
+        ports = self._layout().ports
+        started = {vm.port for vm in self.vms.values()}
+        deleted = [name for name in self.homes if name not in ports]
+        homeless = [name for name, port in ports.items() if port.type == "" and name not in self.homes]
+        return [
+            self._port_names[name] for name in (*deleted, *homeless) if name in self._port_names and name not in started
+        ]
+
     def take_notes(self) -> list[str]:
         notes = self._notes
         self._notes = []
@@ -704,8 +714,18 @@ class CloudCopy(Network):
         self.must(name, "ovs-vsctl add-br br-int -- set bridge br-int fail-mode=secure")
         networks_of_bridges = {bridge: network for network, bridge in reversed(bridge_mappings(chassis).items())}
         for number, (bridge, network) in enumerate(networks_of_bridges.items(), 1):
-            node.plug(f"eth{number}", self._physical_networks.lan(network))
+            node.plug(f"eth{number}", self._physical_networks.lan(self._cabled_network(network, chassis)))
             node.shell.call(["ovs-vsctl", "add-br", bridge, "--", "add-port", bridge, f"eth{number}"])
+
+    def _cabled_network(self, mapped: str, chassis: sb.Chassis) -> str:
+        """The physical network to which a host's bridge leads, given the name in its mapping.
+
+        If no port uses that name, and the host lacks exactly one network, the name is taken for a typo. The cable then
+        has no effect until the user corrects the mapping.
+        """
+        used = {segment_of(port)[0] for port in self._layout().ports.values() if port.type == "localnet"}
+        lacking = used - bridge_mappings(chassis).keys()
+        return lacking.pop() if mapped not in used and len(lacking) == 1 else mapped
 
     def _tunnel_address(self, encaps: Sequence[sb.Encap]) -> str:
         """The host's IPv4 tunnel address, or a new one, because the lab's underlay has no IPv6."""
