@@ -26,7 +26,7 @@ _STORES_WITHOUT_SCHEMA = Edit(
 _NEW_PROMPT_COMMANDS = Edit(
     "lab/test_docs.py",
     "for name in COMMANDS)",
-    'for name in COMMANDS.keys() - {"remove", "migrate", "drain"})',
+    'for name in COMMANDS.keys() - {"remove", "migrate", "drain", "problems", "preview", "doctor"})',
     "An addition: that release's manual cannot list the prompt's later commands.",
 )
 _PING_TIME = "A wrong result: the real ping does not count the wait for replies that never come."
@@ -55,7 +55,7 @@ _LEAN = Edit(
 )
 
 EDITS = {
-    "26.3.11": (_READ_ONLY_LOCK, _LEAN),
+    "26.3.11": (_READ_ONLY_LOCK, _LEAN, _NEW_PROMPT_COMMANDS),
     "26.3.10": (
         *_PING_TIMES,
         _RUN_ON,
