@@ -172,6 +172,10 @@ class AwaitedCopies(_Fact, frozen=True):
     """A gateway yields until it has copies of its routers' connections."""
 
 
+class StandbyWithoutCopies(_Fact, frozen=True):
+    """A gateway copies connections, but its next gateway does not."""
+
+
 class SharedChassisName(_Fact, frozen=True):
     pass
 
@@ -207,6 +211,7 @@ HostFact = (
     | SilentNextHop
     | RecoveringUplink
     | AwaitedCopies
+    | StandbyWithoutCopies
     | SharedChassisName
     | SharedRoutingTable
 )
@@ -278,6 +283,9 @@ def fix_for(fact: HostFact) -> Fix:
             return command("pyovn", "doctor", advice=advice)
         case SharedRoutingTable():
             return nbctl("set", "Logical_Router", Blank("ROUTER"), "options:dynamic-routing-vrf-id=" + Blank("TABLE"))
+        case StandbyWithoutCopies():
+            advice = "on each gateway; all need pyovn's ovn-controller and ovn-copy-connections"
+            return command("ovn-appctl", "-t", "ovn-controller", GATEWAY_STATUS, advice=advice)
         case _:
             assert_never(fact)
 

@@ -8,6 +8,7 @@ from typing import NamedTuple, TextIO
 
 from pyovn.catalogue import gateway_state
 from pyovn.catalogue.gateway_state import GatewayState
+from pyovn.catalogue.host_facts import AwaitedCopies
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, parse_options
 from pyovn.core.listing import counted, some_of
@@ -163,7 +164,8 @@ def _undrain(system: System, timeout_s: int) -> Outcome:
         raise CannotCheck(f"{HostIds.ovn_gateway_drain} is removed, but {error}") from None
 
     for state in _states(system, timeout_s):
-        if not state.is_drained and state.has_flows and _is_settled(state):
+        awaits_copies = any(isinstance(finding.fact, AwaitedCopies) for finding in state.findings)
+        if not state.is_drained and state.has_flows and _is_settled(state) and not awaits_copies:
             break
     if state.is_drained or not state.has_flows:
         return Outcome(UNFINISHED, state, ["ovn-controller has not followed the setting yet. Run `pyovn doctor`."])

@@ -141,6 +141,9 @@ LIMITS = (
         timeout."""),
     Paragraph("""A network also counts as having lost its carrier when its cards go down for the third time in 30
         seconds, however briefly."""),
+    Paragraph("""If you flush the standby's connections, its copies return within four minutes. If you turn the setting
+        off, or restart the standby's `ovn-controller`, outdated copies can stay for ten minutes. Meanwhile they keep a
+        new connection with the same ports from being copied."""),
     Heading("OTHER RELEASES OF OVN"),
     Paragraph("""If an older schema lacks a column that a daemon would write, the daemon leaves the column out, and
         logs that once."""),

@@ -46,6 +46,7 @@ STORED_FACTS = [
     '{"fact":"SilentNextHop"}',
     '{"fact":"RecoveringUplink"}',
     '{"fact":"AwaitedCopies"}',
+    '{"fact":"StandbyWithoutCopies"}',
     '{"fact":"SharedChassisName"}',
     '{"fact":"SharedRoutingTable"}',
 ]

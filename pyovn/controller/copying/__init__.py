@@ -9,6 +9,6 @@ A router's NAT lives in conntrack, so without copies a move breaks its connectio
 4. gw2 writes the copies into its own table at once (`receiver.py`, `table.py`). So a takeover has nothing to wait for.
 
 A copy has a *lease*: a short timeout, which its gateway keeps renewing. So a copy that nobody knows of any more, as
-after a restart or a change of priorities, ends by itself. Only the active gateway can create one. Begin with
+after a restart, ends by itself. Only the active gateway can create one. Begin with
 `copier.py`.
 """

@@ -8,7 +8,7 @@ from pyovn.catalogue.gateway_state import CopyingState
 from pyovn.controller.copying import channel, items
 from pyovn.controller.copying.channel import Channel
 from pyovn.controller.copying.items import Item, Kind, Outbox
-from pyovn.controller.copying.receiver import LEASE_S, Receiver
+from pyovn.controller.copying.receiver import Receiver
 from pyovn.controller.copying.sender import Sender
 from pyovn.controller.copying.table import SwitchTable, Table, Writes
 from pyovn.controller.copying.zones import PEERS, ZONES, Zone
@@ -21,7 +21,6 @@ from pyovn.controller.pinctrl.request import Request
 from pyovn.controller.rule import Rule
 from pyovn.core.machine import NEVER
 from pyovn.logical.actions.userdata import Opcode
-from pyovn.packet.connection_record import Change
 from pyovn.query import Engine
 from pyovn.schemas.vswitch_settings import HostIds
 
@@ -115,14 +114,9 @@ class _Work:
                 inherited = self.receiver.take_over(before)
                 self._must_write = self.writes.queued
             self.sender.activate(zone, inherited)
-        elif zone.role.source is not None or zone.role.is_orphaned:
+        else:
             originals = self._leave(before) if before is not None and before.role.is_active else set()
             self.receiver.follow(zone, now, originals)
-        else:
-            # This host is not next. Its connections get a last lease.
-            if before is not None:
-                self.writes.append(Change.RENEW, self._leave(before), LEASE_S)
-            return
         self._zones[zone.id] = zone
 
     def drive_table(self, now: float) -> None:
@@ -130,14 +124,14 @@ class _Work:
         table = self.table
         scans = self.sender.scans
         refused, part = table.turn()
-        self.receiver.note_refused(refused)
+        self.receiver.note_refused(refused, now)
         if part is not None and (changes := scans.receive(part, now, table.cost_s)):
             self.sender.publish(changes)
         if table.is_busy or table.obstacle:
             return
 
         self.receiver.note_written(self.writes.done)
-        self.receiver.renew(now)
+        self.receiver.run_timers(now)
         may_scan = scans.due() <= now and self.writes.done >= self._must_write
         write = None if may_scan and self._is_scans_turn else self.writes.take()
         self._is_scans_turn = write is not None
@@ -261,21 +255,24 @@ class Copier:
         """Whether this host lacks the connections of a router that it would take back."""
         if self._work is None:
             return self._table_key is None and is_on(self._db, HostIds.ovn_copy_connections)
-        return bool(self._work.receiver.incomplete_zones(only_preferred=True))
+        # The gateway decides whether to return before `follow` has seen the latest roles.
+        receiver = self._work.receiver
+        return any(zone.role.is_preferred and receiver.awaits_snapshot(zone) for zone in self._db.items(ZONES))
 
     @property
     def owes_copies(self) -> bool:
         """Whether the next gateway lacks the connections of a router that is active here."""
-        return self._work is not None and bool(self._work.sender.incomplete_zones())
+        return self._work is not None and any(map(self._work.sender.owes_snapshot, self._db.items(ZONES)))
 
     def state(self) -> CopyingState | None:
         work = self._work
         if work is None:
             return None
+        zones = self._db.items(ZONES)
         return CopyingState(
             originals=sum(map(len, work.sender.scans.lasting.values())),
-            copies=work.receiver.count,
+            copies=work.receiver.in_table,
             refused=work.receiver.refused,
-            zones_to_send=work.sender.incomplete_zones(),
-            zones_to_receive=work.receiver.incomplete_zones(),
+            zones_to_send=sum(map(work.sender.owes_snapshot, zones)),
+            zones_to_receive=sum(map(work.receiver.awaits_snapshot, zones)),
         )

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from pyovn.controller.copying.items import Item, Kind
 from pyovn.controller.copying.table import Writes
 from pyovn.controller.copying.zones import Zone
-from pyovn.core.machine import NEVER
 from pyovn.core.timer_queue import TimerQueue
 from pyovn.packet import connection_record
 from pyovn.packet.connection_record import Change
@@ -17,6 +17,10 @@ from pyovn.packet.flow import TCP, UDP
 
 LEASE_S = 600
 RENEWAL_S = 240.0
+GRACE_S = 10.0
+"""How long a gateway keeps its copies when it is no longer next. During a failover, its role can change twice."""
+RETRY_S = 5.0
+"""The first pause before a copy is tried again, if another entry was in its way. It doubles until the next renewal."""
 TIMEOUTS_S = {TCP: 432_000, UDP: 120}
 """The timeouts that the copies get when this host takes over. They are Linux's defaults."""
 MAX_COPIES = 2_000_000
@@ -29,6 +33,9 @@ class _Copies:
 
     zone: Zone
     records: set[bytes] = field(default_factory=set)
+    blocked: set[bytes] = field(default_factory=set)
+    """Those of the `records` that the table has refused."""
+    retry_s: float = RETRY_S
     source: str | None = None
     """The gateway at which this host has subscribed."""
     unconfirmed: set[bytes] | None = None
@@ -36,10 +43,19 @@ class _Copies:
     is_complete: bool = False
 
 
+class _Snapshot(NamedTuple):
+    """A snapshot that has ended, but whose records are not all written yet."""
+
+    last_write: int
+    copies: _Copies
+    source: str
+    is_retried: bool = False
+
+
 class Receiver:
     def __init__(self, writes: Writes, send: Callable[[str, Item], None]) -> None:
         self.count = 0
-        """The number of copies."""
+        """The number of records in all zones."""
         self.refused = 0
         """The number of records that were invalid, beyond a limit, or in conflict with another entry."""
         self._writes = writes
@@ -47,21 +63,36 @@ class Receiver:
         self._zones: dict[bytes, _Copies] = {}
         self._by_number: dict[int, _Copies] = {}
         self._renewals: TimerQueue[bytes] = TimerQueue()
-        self._unwritten: deque[tuple[int, _Copies, str]] = deque()
-        """The snapshots that have ended, each with the number of writes that completes it, and its source."""
+        self._retries: TimerQueue[bytes] = TimerQueue()
+        self._unwritten: deque[_Snapshot] = deque()
+
+    @property
+    def in_table(self) -> int:
+        """The number of copies that the table has not refused."""
+        return self.count - sum(len(copies.blocked) for copies in self._zones.values())
 
     def follow(self, zone: Zone, now: float, former_originals: Collection[bytes] = ()) -> None:
         """Keep copies for a zone, from the source that its role names.
 
         The connections that this host has served until now count as copies. So they stay until the new active gateway
-        has said which of them it has.
+        has said which of them it has. If it will not say so, they get a last lease, and earlier copies end soon.
         """
         copies = self._zones.get(zone.id)
+        needed_copies = copies is not None and copies.zone.role.needs_copies
         if copies is None:
             copies = self._zones[zone.id] = self._by_number[zone.number] = _Copies(zone, set(former_originals))
             self.count += len(copies.records)
-            self._renewals.plan(zone.id, now + RENEWAL_S)
         copies.zone = zone
+
+        if zone.role.needs_copies:
+            if not needed_copies:
+                self._renewals.plan(zone.id, now + RENEWAL_S)
+        elif former_originals:
+            self._writes.append(Change.RENEW, former_originals, LEASE_S)
+            self._renewals.plan(zone.id, now + LEASE_S)
+        elif needed_copies:
+            self._renewals.plan(zone.id, now + GRACE_S)
+
         if copies.source != zone.role.source:
             self._unsubscribe(copies)
             self._subscribe(copies)
@@ -71,6 +102,7 @@ class Receiver:
         copies = self._zones.pop(zone.id)
         del self._by_number[zone.number]
         self._renewals.forget(zone.id)
+        self._retries.forget(zone.id)
         self._unsubscribe(copies)
         self.count -= len(copies.records)
         return copies.records
@@ -136,45 +168,69 @@ class Receiver:
     def _remove(self, copies: _Copies, records: Iterable[bytes]) -> None:
         known = copies.records.intersection(records)
         copies.records -= known
+        copies.blocked -= known
         self.count -= len(known)
         self._writes.append(Change.REMOVE, known)
 
     def _end_snapshot(self, copies: _Copies, peer: str) -> None:
         self._remove(copies, copies.unconfirmed or ())
         copies.unconfirmed = None
-        self._unwritten.append((self._writes.queued, copies, peer))
+        self._unwritten.append(_Snapshot(self._writes.queued, copies, peer))
 
-    def note_refused(self, records: Iterable[bytes]) -> None:
-        """Forget the records that the table has refused, so that the entries in their way are left alone."""
+    def note_refused(self, records: Iterable[bytes], now: float) -> None:
+        """Note the records that the table has refused. The entries in their way stay, but may end later."""
         for record in records:
             self.refused += 1
             copies = self._by_number.get(connection_record.zone_of(record))
-            if copies is not None and record in copies.records:
-                copies.records.remove(record)
-                self.count -= 1
+            if copies is None or record not in copies.records:
+                continue
+            if not copies.blocked:
+                self._retries.plan(copies.zone.id, now + copies.retry_s)
+            copies.blocked.add(record)
+
+    def _retry(self, copies: _Copies) -> None:
+        self._writes.append(Change.ADD, copies.blocked, LEASE_S)
+        copies.blocked = set()
 
     def note_written(self, written: int) -> None:
         """Confirm the snapshots whose records are among the first `written` ones."""
-        while self._unwritten and self._unwritten[0][0] <= written:
-            _, copies, peer = self._unwritten.popleft()
-            if copies.source == peer and copies.unconfirmed is None:
+        while self._unwritten and self._unwritten[0].last_write <= written:
+            _, copies, source, is_retried = self._unwritten.popleft()
+            if copies.source != source or copies.unconfirmed is not None:
+                continue
+            if copies.blocked and not is_retried:
+                # The snapshot's end has removed the outdated entries, which may have been in the way.
+                self._retry(copies)
+                self._unwritten.append(_Snapshot(self._writes.queued, copies, source, is_retried=True))
+            else:
                 copies.is_complete = True
-                self._send(peer, Item(Kind.COMPLETE, copies.zone.id))
+                self._send(source, Item(Kind.COMPLETE, copies.zone.id))
 
-    def renew(self, now: float) -> None:
-        """Renew the leases that are due."""
+    def run_timers(self, now: float) -> None:
+        """Try refused copies again, renew the leases, and remove the copies that are no longer needed."""
+        for zone_id in list(self._retries.pop_expired(now)):
+            copies = self._zones[zone_id]
+            copies.retry_s *= 2
+            self._retry(copies)
+
         for zone_id in list(self._renewals.pop_expired(now)):
-            self._writes.append(Change.RENEW, self._zones[zone_id].records, LEASE_S)
+            copies = self._zones[zone_id]
+            if not copies.zone.role.needs_copies:
+                self._remove(copies, copies.records)
+                continue
+            # Adding also brings back the copies that somebody has flushed, but only a source can confirm them.
+            change = Change.RENEW if copies.source is None else Change.ADD
+            self._writes.append(change, copies.records, LEASE_S)
+            copies.blocked = set()
+            copies.retry_s = RETRY_S
             self._renewals.plan(zone_id, now + RENEWAL_S)
 
     def due(self) -> float:
-        return self._renewals.earliest() if self._zones else NEVER
+        return min(self._renewals.earliest(), self._retries.earliest())
 
-    def incomplete_zones(self, *, only_preferred: bool = False) -> int:
-        """The number of zones that await a snapshot."""
-        count = 0
-        for copies in self._zones.values():
-            is_counted = copies.zone.role.is_preferred or not only_preferred
-            if is_counted and copies.source is not None and not copies.is_complete:
-                count += 1
-        return count
+    def awaits_snapshot(self, zone: Zone) -> bool:
+        """Whether the copies from a zone's source are incomplete. `follow` need not have seen this role yet."""
+        if zone.role.source is None:
+            return False
+        copies = self._zones.get(zone.id)
+        return copies is None or copies.source != zone.role.source or not copies.is_complete

@@ -90,11 +90,7 @@ class Sender:
         for number in sorted(changes.first_scanned):
             self._send_snapshots(self._active[self._ids[number]])
 
-    def incomplete_zones(self) -> int:
-        """The number of zones whose next gateway should have copies, and has not confirmed them."""
-        count = 0
-        for zone in self._active.values():
-            heir = zone.role.heir
-            if heir is not None and self._subscriptions.get(heir, {}).get(zone.id) is not Subscription.COMPLETE:
-                count += 1
-        return count
+    def owes_snapshot(self, zone: Zone) -> bool:
+        """Whether a zone's next gateway should have copies, and has not confirmed them."""
+        heir = zone.role.heir
+        return heir is not None and self._subscriptions.get(heir, {}).get(zone.id) is not Subscription.COMPLETE

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from pyovn.controller.binding.ha import is_alive, is_available, is_yielding
 from pyovn.controller.binding.local_datapaths import datapath_name, peer_of
 from pyovn.controller.binding.ports import is_here
-from pyovn.controller.facts import zone_number
+from pyovn.controller.facts import COPYING, zone_number
 from pyovn.controller.gateway.duties import PARTNERS, SHARED_PORTS, Duty, attachments, duty_of
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.ct_zones import GIVEN, LIMITS, SHARED
@@ -37,6 +37,12 @@ class Role(NamedTuple):
     """The gateway that would take the port from this host, if that has announced to copy connections."""
     is_orphaned: bool = False
     """Whether no gateway seems to be active, as while this host is cut off."""
+    unprepared_heir: str | None = None
+    """The gateway that would take the port from this host, if that does not copy connections."""
+
+    @property
+    def needs_copies(self) -> bool:
+        return self.source is not None or self.is_orphaned
 
 
 class Zone(NamedTuple):
@@ -59,7 +65,9 @@ def _role(db: Engine, duty: Duty, is_active: bool) -> Role:
     available = [chassis for chassis in duty.members if chassis == ours or is_available(db, chassis)]
     others = [chassis for chassis in available if chassis != ours]
     if is_active:
-        heir = others[0] if others and copies_connections(db, others[0]) else None
+        heir = others[0] if others else None
+        if heir is not None and not copies_connections(db, heir):
+            return Role(duty.members, is_active=True, unprepared_heir=heir)
         return Role(duty.members, is_active=True, heir=heir)
     if not others:
         return Role(duty.members, is_orphaned=True)
@@ -108,6 +116,23 @@ def _zone(db: Engine, name: str) -> Iterator[Zone]:
 
 
 ZONES = each((_ROLES, _zone))
+
+
+def _unprepared_heir(db: Engine, name: str) -> Iterator[tuple[str, str]]:
+    for role in _ROLES(db, name):
+        if role.unprepared_heir is not None:
+            yield role.unprepared_heir, name
+
+
+_ZONES_BY_UNPREPARED_HEIR = index((_ROLES, _unprepared_heir))
+
+
+def _under_one_key(db: Engine, chassis: str) -> Iterator[tuple[str, str]]:
+    yield COPYING, chassis
+
+
+UNPREPARED_HEIRS = index((_ZONES_BY_UNPREPARED_HEIR, _under_one_key))
+"""The gateways that would take a router from this host without having its connections. Keyed by `COPYING`."""
 
 
 def _peer(db: Engine, chassis: str) -> Iterator[str]:

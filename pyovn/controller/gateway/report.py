@@ -9,10 +9,11 @@ from pyovn.catalogue import host_facts
 from pyovn.catalogue.gateway_state import CopyingState, Finding, GatewayState, StayingPort
 from pyovn.controller.binding.ha import is_yielding, members_of
 from pyovn.controller.binding.ports import PINNED, VIF, is_here
+from pyovn.controller.copying.zones import UNPREPARED_HEIRS
 from pyovn.controller.facts import COPYING, GATEWAY, Copying
 from pyovn.controller.gateway.duties import duty_of
 from pyovn.controller.gateway.status import Uplink
-from pyovn.controller.gateway.succession import failure_of, obstacle_of
+from pyovn.controller.gateway.succession import failure_of, name_of, obstacle_of
 from pyovn.controller.gateway.uplinks import cards_of
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import is_on
@@ -40,6 +41,10 @@ def copying_findings(db: Engine) -> Iterator[Finding]:
     if copying is not None and copying.obstacle:
         sentence = f"{HostIds.ovn_copy_connections} has no effect, because {copying.obstacle}"
         yield Finding(sentence, host_facts.IgnoredSetting(str(HostIds.ovn_copy_connections)))
+    elif copying is not None:
+        for name in sorted(name_of(db, chassis) for chassis in UNPREPARED_HEIRS(db, COPYING)):
+            sentence = f"the next gateway {name} takes no copies of connections, so a move would break them"
+            yield Finding(sentence, host_facts.StandbyWithoutCopies())
 
 
 def findings(db: Engine) -> Iterator[Finding]:

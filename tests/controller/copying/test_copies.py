@@ -5,10 +5,10 @@ import json
 import pytest
 
 from pyovn.controller.copying import channel, items
-from pyovn.controller.copying.receiver import LEASE_S
+from pyovn.controller.copying.receiver import GRACE_S, LEASE_S, RENEWAL_S, RETRY_S
 from pyovn.controller.gateway.yielding import COPIES_S
 from pyovn.vswitch.sessions import dispatch
-from tests.controller.copying.traffic import COPY, LASTING_S, Traffic
+from tests.controller.copying.traffic import COPY, LASTING_S, VIP, Traffic
 from tests.controller.gateway.site import FAILOVER, INBOUND, OUT, Site
 
 pytestmark = pytest.mark.ci_only
@@ -253,3 +253,103 @@ def test_standby_that_was_active_for_a_moment_keeps_no_stale_copy(delay_s):
     site.net.cable("gw2", "up")
     traffic.run(30)
     assert traffic.established("gw2") == set()
+
+
+def reconnect_to_other_backend(site, traffic, pair):
+    """End a connection to the VIP, and open one from the same port, which gets the other backend."""
+    other = "10.0.2.2" if str(pair.server.ends.local) == "10.0.1.2" else "10.0.1.2"
+    pair.client.abort()
+    site.nbctl(f"--may-exist lb-add vip {VIP}:80 {other}:80 tcp")
+    traffic.run(15)
+    new = traffic.connect("outside", VIP, 30000)
+    assert new
+    traffic.run(LASTING_S)
+    return new
+
+
+def test_outdated_entry_of_a_returning_gateway_gives_way_to_the_copy():
+    site, traffic, _ = with_connections(COPY)
+    old = traffic.connect("outside", VIP, 30000)
+    traffic.run(LASTING_S)
+    site.net.cable("gw1", "down")
+    traffic.run(6)
+    new = reconnect_to_other_backend(site, traffic, old)
+    site.net.cable("gw1", "up")
+    traffic.run(12)
+    assert site.holder() == "gw1"
+    assert traffic.survivors([new]) == [new]
+
+
+def test_gateway_that_is_no_longer_next_drops_its_copies():
+    site, traffic, _ = with_connections(COPY, hosts=THREE_GATEWAYS)
+    site.net.must("gw1", "pyovn drain")
+    traffic.run(2)
+    assert traffic.established("gw3")
+    site.net.must("gw1", "pyovn undrain")
+    traffic.run(GRACE_S + 2)
+    assert traffic.established("gw3") == set()
+
+
+def test_refused_copy_is_added_when_the_entry_in_its_way_has_ended():
+    """After its restart, the standby's controller does not know the earlier copy."""
+    site, traffic, _ = with_connections(COPY)
+    old = traffic.connect("outside", VIP, 30000)
+    traffic.run(LASTING_S)
+    site.net.stop("gw2", "ovn-controller")
+    reconnect_to_other_backend(site, traffic, old)
+    site.net.start("gw2", "ovn-controller")
+    traffic.run(10)
+    assert traffic.established("gw2") != traffic.established("gw1")
+    site.net.must("gw2", "ovs-appctl dpctl/flush-conntrack ct_nw_proto=6,ct_tp_src=30000")
+    traffic.run(4 * RETRY_S)
+    assert traffic.established("gw2") == traffic.established("gw1")
+
+
+def test_flushed_copies_return_with_the_next_renewal():
+    site, traffic, _ = with_connections(COPY)
+    site.net.must("gw2", "ovs-appctl dpctl/flush-conntrack")
+    traffic.run(RENEWAL_S + 1)
+    assert traffic.established("gw2") == traffic.established("gw1") != set()
+
+
+@pytest.mark.parametrize("delay_s", [0.2, 0.6, 1.0, 1.4])
+def test_returning_gateway_waits_although_its_partners_session_comes_up_last(delay_s):
+    site, traffic, _ = with_connections(COPY)
+    net = site.net
+    net.cable("gw1", "down")
+    traffic.run(6)
+    new = traffic.connect("far", "172.16.0.1")
+    traffic.run(LASTING_S)
+    between_gateways = frozenset(net.nodes[name].address for name in ("gw1", "gw2"))
+    net.underlay.cut.add(between_gateways)
+    net.cable("gw1", "up")
+    traffic.run(delay_s)
+    net.underlay.cut.discard(between_gateways)
+    traffic.run(12)
+    assert site.holder() == "gw1"
+    assert traffic.survivors([new]) == [new]
+
+
+def test_undrain_right_after_a_reboot_waits_for_the_copies():
+    site, traffic, pairs = with_connections(COPY)
+    site.net.must("gw1", "pyovn drain")
+    site.net.stop("gw1")
+    traffic.run(6)
+    site.net.cable("gw2", "delay=200ms")
+    site.net.start("gw1")
+    site.net.must("gw1", "pyovn undrain")
+    assert site.holder() == "gw1"
+    assert traffic.survivors(off_gw1(pairs), 5) == off_gw1(pairs)
+
+
+def test_log_and_doctor_say_that_the_next_gateway_takes_no_copies():
+    site = Site(db1="c1")
+    site.set(COPY, "gw1")
+    site.net.wait(5)
+    complaint = "the next gateway gw2 takes no copies of connections"
+    assert complaint in site.log("gw1")
+    assert complaint in site.net.sh("gw1", "pyovn doctor").out
+    assert complaint in site.net.must("c1", "pyovn problems")
+    site.set(COPY, "gw2")
+    site.net.wait(5)
+    assert site.net.must("c1", "pyovn problems") == ""
