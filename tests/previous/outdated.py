@@ -53,17 +53,34 @@ _LEAN = Edit(
     '"-I", "-S", "-X", "pyovn_lean", "-c"',
     "Internals: it imitates the launcher of short commands, which now passes one more option.",
 )
+_LEAN_TEMPLATE = Edit(
+    "cli/test_launchers.py",
+    '"launcher.sh").read_text()',
+    '"launcher.sh").read_text().replace(" -I -S ", " -I -S -X pyovn_lean ")',
+    "Internals: it installs its own release's launcher without the libraries, which needs that option.",
+)
+_COPY_MESSAGES = Edit(
+    "openflow/test_message_codec.py",
+    "tried == FORMS.keys()",
+    'tried == {kind for kind in FORMS if not kind.__module__.endswith("connection_records")}',
+    "An addition: there are four more messages, for copies of connections.",
+)
+_OUTGOING_TLS = Edit(
+    "cli/test_without_effect.py",
+    "accepted - idle(program.name) if",
+    'accepted - idle(program.name) if not name.startswith("outgoing-") and',
+    "Internals: it searches the source for the names of options, but these new ones are read by their fields.",
+)
+_SINCE_26_3_12 = (_READ_ONLY_LOCK, _LEAN, _LEAN_TEMPLATE, _NEW_PROMPT_COMMANDS, _COPY_MESSAGES, _OUTGOING_TLS)
 
 EDITS = {
-    "26.3.11": (_READ_ONLY_LOCK, _LEAN, _NEW_PROMPT_COMMANDS),
+    "26.3.11": _SINCE_26_3_12,
     "26.3.10": (
         *_PING_TIMES,
         _RUN_ON,
-        _READ_ONLY_LOCK,
         _MOVED_CLIENT,
-        _LEAN,
         _STORES_WITHOUT_SCHEMA,
-        _NEW_PROMPT_COMMANDS,
+        *_SINCE_26_3_12,
         Edit(
             "schemas/test_keys_in_sources.py",
             "diagnostics/reach",
@@ -76,11 +93,9 @@ EDITS = {
     "26.3.9": (
         *_PING_TIMES,
         _RUN_ON,
-        _READ_ONLY_LOCK,
         _MOVED_CLIENT,
-        _LEAN,
         _STORES_WITHOUT_SCHEMA,
-        _NEW_PROMPT_COMMANDS,
+        *_SINCE_26_3_12,
         Edit("ovsdb/test_crowd.py", "server import DOWNLOAD_S", "scheduler import DOWNLOAD_S", _TUNING),
         Edit("ovsdb/test_overloaded_server.py", "server import SHARE_NS", "scheduler import SHARE_NS", _TUNING),
         Edit("ovsdb/test_server.py", "server import ENOUGH", "scheduler import MAX_OUTPUT_BYTES as ENOUGH", _TUNING),
