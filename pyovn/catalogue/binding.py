@@ -167,17 +167,26 @@ def _requested_host_has_its_name(port: Port, facts: Facts) -> Fault | None:
         return None
     namesakes = [host.hostname for host in facts.hosts if host.hostname.split(".")[0] == wanted.split(".")[0]]
     fault = changed_hostname(wanted, facts.hosts, {name: facts.requests(name) for name in (wanted, *namesakes)})
-    return fault and replace(fault, sentence=f"{fault.sentence}, including {port.shown}")
+    if fault is None or fault.row is None:
+        return None
+    with_interface = {host.uuid for host in facts.hosts_with_interface(port)}
+    if with_interface and fault.row.uuid not in with_interface:
+        # The old name would not bring the port to its interface.
+        return None
+    return replace(fault, sentence=f"{fault.sentence}, including {port.shown}")
 
 
 def _interface_is_on_requested_host(port: Port, facts: Facts) -> Fault | None:
     possible = facts.hosts_with_interface(port) if port.requested else ()
     if not possible or is_registered(port.requested, possible):
         return None
-    if not is_registered(port.requested, facts.hosts) and facts.is_still_up(port):
-        # The VM may still run on the absent host.
+    fault = requested_elsewhere(port, possible[0] if len(possible) == 1 else None, facts.hosts)
+    if fault is None or fault.fix is None or is_registered(port.requested, facts.hosts):
+        return fault
+    # The VM may run on the absent host, and the known interface may be left over.
+    if facts.is_still_up(port):
         return None
-    return requested_elsewhere(port, possible[0] if len(possible) == 1 else None, facts.hosts)
+    return fault.with_fix(fault.fix.but(guess="it is a guess that this interface is the VM's, and not left over"))
 
 
 def _requested_host_is_registered(port: Port, facts: Facts) -> Fault | None:

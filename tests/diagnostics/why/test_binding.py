@@ -74,3 +74,53 @@ def test_port_whose_address_another_vm_may_use_gets_no_advice_for_an_interface(n
     nb(net, f"{SPARE} -- lsp-set-port-security vm1 '{net.device('vm1').mac} 10.0.1.2 10.0.1.50'")
     for text in (net.sh("n1", "pyovn why --no-preview internet 172.16.0.50 icmp").out, problems(net)):
         assert "type=virtual" in text and "iface-id" not in text, text
+
+
+def leave_interface(net, host, port, *settings):
+    """Add an interface for a port on a host on which its VM does not run."""
+    ids = " ".join(f"external_ids:{setting}" for setting in (f"iface-id={port}", *settings))
+    net.must(host, f"ovs-vsctl add-port br-int stale -- set Interface stale type=internal {ids}")
+    net.wait(1)
+
+
+def test_similar_hostname_is_no_cause_if_the_interface_is_on_another_host(net):
+    nb(net, "lsp-set-options vm2 requested-chassis=n1.example.org")
+    net.wait(1)
+    for text in (why(net, "vm1 vm2 icmp")["sentence"], net.sh("n2", "pyovn doctor").out):
+        assert "its interface is on n2" in text and "calls itself" not in text, text
+
+
+def test_moving_a_port_from_an_unknown_host_to_an_interface_is_a_guess(net):
+    nb(net, "lsp-set-options vm2 requested-chassis=n9")
+    leave_interface(net, "n1", "vm2")
+    assert why(net, "vm1 vm2 icmp")["guesses"]
+
+
+def test_doctor_keeps_the_port_of_a_stopped_controller_away_from_a_stale_interface(net):
+    nb(net, "lsp-set-options vm2 requested-chassis=n2")
+    leave_interface(net, "n1", "vm2")
+    net.must("n2", "ovn-ctl stop_controller")
+    net.wait(1)
+    text = net.sh("n1", "pyovn doctor").out
+    assert "start_controller" in text and "requested-chassis=n1" not in text, text
+
+
+def test_doctor_does_not_give_a_stale_interface_the_version_of_a_bound_port(net):
+    net.must("n2", "ovs-vsctl set Interface vm2 external_ids:iface-id-ver=new")
+    nb(net, "lsp-set-options vm2 iface-id-ver=new")
+    leave_interface(net, "n1", "vm2", "iface-id-ver=old")
+    text = net.sh("n1", "pyovn doctor").out
+    assert "vm2 is bound to another host" in text and "iface-id-ver=new" not in text, text
+
+
+@pytest.mark.xfail(strict=True, reason="the source's interface may as well be left over, so the migration is named")
+def test_wrong_version_on_the_source_of_a_migration_is_named(net):
+    nb(net, "lsp-set-options vm1 requested-chassis=n1,n2 activation-strategy=rarp iface-id-ver=new")
+    leave_interface(net, "n2", "vm1", "iface-id-ver=new")
+    assert "iface-id-ver" in why(net, "vm1 vm2 icmp")["sentence"]
+
+
+@pytest.mark.xfail(strict=True, reason="the procedure has no conditions for the rare type l2gateway")
+def test_l2_gateway_on_an_unknown_host_is_named(net):
+    nb(net, "lsp-add web gw -- lsp-set-type gw l2gateway -- lsp-set-options gw network_name=x l2gateway-chassis=n9")
+    assert "n9" in problems(net)

@@ -10,7 +10,7 @@ from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import Blank, Guess, chained, command, northbound_changes
 from pyovn.catalogue.hosts import Host
 from pyovn.catalogue.kinds import Kind
-from pyovn.catalogue.placement import changed_hostname
+from pyovn.catalogue.placement import changed_hostname, is_registered
 from pyovn.catalogue.ports import (
     Port,
     foreign_interface,
@@ -262,12 +262,19 @@ def _unbound(node: Node, row: sb.PortBinding, interface: vswitch.Interface) -> F
     device = interface.name
     # This raises `CannotCheck` if the host is not registered, which another check reports.
     own_names = _own_names(node)
-    if fault := wrong_version(Port(port, row.options), device, interface.external_ids):
-        return from_catalogue(fault, f"{device} has {InterfaceIds.iface_id_ver(interface.external_ids) or 'none'}")
-    if row.chassis:
-        return _bound_elsewhere(node, row, interface)
+    asked = Port(port, row.options)
+    if not row.chassis:
+        facts = _HostFacts(node, additional_hosts=row.additional_chassis, is_up=bool(row.up))
+        fault = why_unbound(asked, facts)
+    else:
+        # On a host that the port does not request, the version rightly keeps an old interface out.
+        is_wanted_here = row.chassis == node.chassis.uuid or is_registered(asked.requested, [node.chassis])
+        fault = wrong_version(asked, device, interface.external_ids) if is_wanted_here else None
+        if fault is None:
+            return _bound_elsewhere(node, row, interface)
 
-    fault = why_unbound(Port(port, row.options), _HostFacts(node, additional_hosts=row.additional_chassis))
+    if fault and fault.kind is Kind.INTERFACE_VERSION:
+        return from_catalogue(fault, f"{device} has {InterfaceIds.iface_id_ver(interface.external_ids) or 'none'}")
     if fault and fault.kind is Kind.UNFINISHED_MIGRATION:
         return from_catalogue(fault, "this host is its additional chassis, and its port binding has no chassis")
     if fault and fault.remedy:
@@ -298,11 +305,17 @@ def _bound_elsewhere(node: Node, row: sb.PortBinding, interface: vswitch.Interfa
 class _HostFacts(Facts):
     """The facts that this host has about one port without a host. `unnamed` is the device that seems meant for it."""
 
-    def __init__(self, node: Node, *, additional_hosts: Sequence[str] = (), unnamed: Unnamed | None = None) -> None:
+    def __init__(
+        self, node: Node, *, additional_hosts: Sequence[str] = (), is_up: bool = False, unnamed: Unnamed | None = None
+    ) -> None:
         super().__init__(node.all_chassis)
         self._node = node
         self._additional_hosts = additional_hosts
+        self._is_up = is_up
         self._unnamed = unnamed
+
+    def is_still_up(self, port: Port) -> bool:
+        return self._is_up
 
     def additional_hosts(self, port: Port) -> Sequence[str]:
         return self._additional_hosts
