@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
-from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -31,12 +29,11 @@ from pyovn.replacement.clustered import database_files
 from pyovn.replacement.databases import StoredDatabase, is_older, schema_in
 from pyovn.replacement.installation import Installation, copy_of
 from pyovn.replacement.results import Concern, Obstacle
+from pyovn.replacement.room import shortages
 from pyovn.schemas import declared_schema, nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
 
 _KEEP_NORTHD = "keep upstream's ovn-northd and schemas"
-_SPARE_BYTES = 1 << 20
-"""Room for the larger schema, and for the changes until the restart."""
 
 
 def hosts(installation: Installation) -> Iterator[Concern]:
@@ -118,21 +115,10 @@ def conversion(installation: Installation) -> Iterator[Concern]:
 
 def disk_space(installation: Installation) -> Iterator[Concern]:
     """`ovn-ctl` makes a copy of each file, and needs room for another to convert it. The backup is a third."""
-    needed: Counter[int] = Counter()
-    folders = {}
-    for database in installation.unconverted:
-        status = database.path.stat()
-        copies = 3 if database.lacks_backup else 2
-        needed[status.st_dev] += copies * status.st_size + _SPARE_BYTES
-        folders[status.st_dev] = database.path.parent
-    for device, folder in folders.items():
-        free = shutil.disk_usage(folder).free
-        if free < needed[device]:
-            problem = (
-                f"the backup and the conversion need {needed[device] >> 10} KiB in {folder}, but {free >> 10} KiB are "
-                "free, so ovn-ctl would start with an empty database"
-            )
-            yield Obstacle(problem, "free some space on that file system")
+    copies = {database: 3 if database.lacks_backup else 2 for database in installation.unconverted}
+    for shortage in shortages(installation, copies):
+        problem = f"the backup and the conversion need {shortage}, so ovn-ctl would start with an empty database"
+        yield Obstacle(problem, "free some space on that file system")
 
 
 def converted_release(installation: Installation) -> Iterator[Concern]:

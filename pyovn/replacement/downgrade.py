@@ -7,20 +7,14 @@ host ever sees a database without logical flows, and a failure changes nothing.
 
 from __future__ import annotations
 
-import os
-import subprocess
-import tempfile
-import time
 from collections import Counter
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from collections.abc import Collection, Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from pyovn.command_io.local_system import LocalSystem
 from pyovn.core.listing import counted, some_of
-from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, SOUTHBOUND, Node
+from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, SOUTHBOUND
 from pyovn.diagnostics.tools.doctor.replaced import SCHEMAS
-from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.engine.tabledata import TableData
 from pyovn.ovsdb.errors import OvsdbError
@@ -29,14 +23,12 @@ from pyovn.ovsdb.storage.database_file import converted, lock_file
 from pyovn.replacement import ReplacementError
 from pyovn.replacement.databases import WORLD, StoredDatabase, end_override, file_of, is_older, schema_in
 from pyovn.replacement.installation import Installation
+from pyovn.replacement.older_release import OlderRelease, private_folder
 from pyovn.replacement.results import Concern, Obstacle
+from pyovn.replacement.room import shortages
 from pyovn.replacement.writing import copy_file, set_aside, write_file
 from pyovn.schemas import nb, sb
 
-LIMIT_S = 900
-"""How long upstream's ovn-northd may take to compile the network."""
-_POLL_S = 0.2
-_ANSWER_S = 120
 _KEPT = {
     table.__table__
     for table in (
@@ -55,17 +47,19 @@ class Downgrade:
     """The conversion of this machine's two databases."""
 
     def __init__(self, installation: Installation) -> None:
+        self._installation = installation
         originals = [schema_in(file.original) for file in installation.files(SCHEMAS)]
         self._schemas = {schema.name: schema for schema in originals}
-        self._databases = {each.schema.name: each for each in installation.databases}
-        if len(installation.databases) != 2 or self._databases.keys() != self._schemas.keys():
-            raise ReplacementError("--keep-changes needs one northbound and one southbound database on this machine")
-        self._northd = _original_program(installation, "ovn-northd")
-        self._server = _original_program(installation, "ovsdb-server")
+        self._databases = _one_of_each(installation.databases, self._schemas)
+        self._release = OlderRelease(installation)
 
     @property
     def is_needed(self) -> bool:
-        return any(is_older(self._schemas[name], each.schema) for name, each in self._databases.items())
+        return bool(self._newer)
+
+    @property
+    def _newer(self) -> list[StoredDatabase]:
+        return [each for name, each in self._databases.items() if is_older(self._schemas[name], each.schema)]
 
     def concerns(self) -> Iterator[Concern]:
         if not self.is_needed:
@@ -80,6 +74,9 @@ class Downgrade:
             yield Obstacle(f"the schema {schema.version} refuses {misfit}", "change or remove those rows")
         if not misfits:
             yield from self._trial()
+        # Each file needs its copy from before, and its new contents beside it.
+        for shortage in shortages(self._installation, dict.fromkeys(self._databases.values(), 2)):
+            yield Obstacle(f"the conversion needs {shortage}", "free some space on that file system")
         for database in self._databases.values():
             if database.is_clustered:
                 problem = f"{database.path} is of a cluster member, and would become a standalone file"
@@ -88,11 +85,17 @@ class Downgrade:
         yield Concern("clients may still use the newer columns", "restart the cloud's software afterwards")
 
     def _trial(self) -> Iterator[Concern]:
-        for name in self._databases:
-            try:
-                self._converted(name)
-            except ReplacementError as error:
-                yield Obstacle(str(error), "correct or remove that row, or return to the backups")
+        try:
+            with private_folder() as folder:
+                warnings = self._write_older_files(folder)
+        except ReplacementError as error:
+            yield Obstacle(str(error), "correct that, or return to the backups")
+            return
+        for warning in warnings:
+            yield Obstacle(f"the older release warns: {warning}", "change that row, or use --force to accept it")
+        if not self._release.can_read_flows:
+            problem = "the matches of ACLs and policies were not tried, because upstream's ovn-trace is missing"
+            yield Concern(problem, "make sure that they use no newer field, or the older hosts ignore them")
 
     def run(self) -> list[str]:
         """Convert both files; returns the paths of their copies from before."""
@@ -101,18 +104,23 @@ class Downgrade:
         with ExitStack() as stack:
             for database in self._databases.values():
                 stack.enter_context(_locked(database))
-            folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="pyovn-")))
-            northbound = self._converted(NORTHBOUND)
-            end_override(northbound)
-            awaited = _raise_sequence_number(northbound)
-            (folder / NORTHBOUND).write_bytes(file_of(northbound))
-            (folder / SOUTHBOUND).write_bytes(file_of(self._converted(SOUTHBOUND)))
-            self._compile(folder, awaited)
+            folder = stack.enter_context(private_folder())
+            self._write_older_files(folder)
 
-            copies = [_keep_copy(database.path) for database in self._databases.values()]
+            # After an interrupted run, one file may be converted already. Its copy from before must stay.
+            copies = [_keep_copy(database.path) for database in self._newer]
             for name, database in self._databases.items():
                 write_file(database.path, (folder / name).read_bytes(), like=database.path)
         return copies
+
+    def _write_older_files(self, folder: Path) -> list[str]:
+        """Put both databases into the folder, converted and compiled; returns the older release's warnings."""
+        northbound = self._converted(NORTHBOUND)
+        end_override(northbound)
+        awaited = _raise_sequence_number(northbound)
+        (folder / NORTHBOUND).write_bytes(file_of(northbound))
+        (folder / SOUTHBOUND).write_bytes(file_of(self._converted(SOUTHBOUND)))
+        return self._release.compile(folder, awaited)
 
     def _converted(self, name: str) -> Database:
         # The file is read again, because its server may have run during the checks.
@@ -127,30 +135,16 @@ class Downgrade:
         except OvsdbError as error:
             raise ReplacementError(f"{stored.path} does not fit the schema {schema.version}: {error}") from None
 
-    def _compile(self, folder: Path, awaited: int) -> None:
-        """Run upstream's ovn-northd on the files in the folder, until it has confirmed the sequence number."""
-        remote = f"unix:{folder}/db.sock"
-        with ExitStack() as stack:
-            server = stack.enter_context(_running(folder, self._server, NORTHBOUND, SOUTHBOUND, f"--remote=p{remote}"))
-            northd = stack.enter_context(_running(folder, self._northd, f"--ovnnb-db={remote}", f"--ovnsb-db={remote}"))
-            deadline = time.monotonic() + LIMIT_S
-            node = _node_at(remote)
-            while server.poll() is None and northd.poll() is None and time.monotonic() < deadline:
-                try:
-                    if node.counter(NORTHBOUND, "sb_cfg") >= awaited:
-                        return
-                except CannotCheck:
-                    # The server does not listen yet, and a node remembers a failure.
-                    node = _node_at(remote)
-                time.sleep(_POLL_S)
-        last_line = (folder / "log").read_text(errors="replace").strip().rpartition("\n")[2]
-        raise ReplacementError(f"upstream's ovn-northd has not compiled the converted databases: {last_line}")
 
-
-def _original_program(installation: Installation, name: str) -> Path:
-    if not installation.files(name):
-        raise ReplacementError(f"--keep-changes needs upstream's {name} on this machine")
-    return installation.files(name)[0].original
+def _one_of_each(databases: list[StoredDatabase], names: Collection[str]) -> dict[str, StoredDatabase]:
+    by_name = {each.schema.name: each for each in databases}
+    if len(databases) == 2 and by_name.keys() == set(names):
+        return by_name
+    problem = "--keep-changes needs one northbound and one southbound database on this machine"
+    if len(databases) > len(by_name):
+        paths = ", ".join(str(each.path) for each in databases)
+        problem += f"; move the unused ones of these away: {paths}"
+    raise ReplacementError(problem)
 
 
 def _losses(database: Database, older: Database) -> Iterator[str]:
@@ -196,10 +190,6 @@ def _raise_sequence_number(northbound: Database) -> int:
     return sum(getattr(row, "nb_cfg", 0) for row in data.rows.values())
 
 
-def _node_at(remote: str) -> Node:
-    return Node(LocalSystem(_ANSWER_S), {}, {"nb": remote})
-
-
 @contextmanager
 def _locked(database: StoredDatabase) -> Iterator[None]:
     try:
@@ -210,23 +200,6 @@ def _locked(database: StoredDatabase) -> Iterator[None]:
         yield
     finally:
         unlock()
-
-
-@contextmanager
-def _running(folder: Path, program: Path, *arguments: str) -> Iterator[subprocess.Popen[bytes]]:
-    """One of upstream's daemons, with all its files in the folder."""
-    env = os.environ | dict.fromkeys(("OVS_RUNDIR", "OVN_RUNDIR"), str(folder))
-    command = [str(program), *arguments, "-vsyslog:off", "-vconsole:warn"]
-    with (folder / "log").open("ab") as log:
-        process = subprocess.Popen(command, cwd=folder, env=env, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-    try:
-        yield process
-    finally:
-        process.terminate()
-        with suppress(subprocess.TimeoutExpired):
-            process.wait(_ANSWER_S)
-        process.kill()
-        process.wait()
 
 
 def _keep_copy(path: Path) -> str:

@@ -94,8 +94,8 @@ class Installation:
         return [each for each in self._running if each.program == program]
 
     @cached_property
-    def databases(self) -> list[StoredDatabase]:
-        """The northbound and southbound files on this machine."""
+    def _database_names(self) -> list[Path]:
+        """The paths by which the servers and their scripts know their files. Some may be links."""
         paths = [self.host.database_file(database) for database in SERVERS]
         paths += _files_in_service_options()
         for server in self.running("ovsdb-server"):
@@ -103,8 +103,18 @@ class Installation:
         for file in self.files(SCHEMAS):
             if (file.record / DATABASES).exists():
                 paths += (file.record / DATABASES).read_text().splitlines()
-        distinct = sorted({Path(path).resolve() for path in paths if os.path.exists(path)})
+        return [Path(path) for path in paths if os.path.exists(path)]
+
+    @cached_property
+    def databases(self) -> list[StoredDatabase]:
+        """The northbound and southbound files on this machine."""
+        distinct = sorted({name.resolve() for name in self._database_names})
         return [each for each in map(StoredDatabase, distinct) if each.schema.name in (NORTHBOUND, SOUTHBOUND)]
+
+    def folders_of(self, database: StoredDatabase) -> list[Path]:
+        """The directories of the links to a file, and then its own."""
+        names = [name for name in self._database_names if name.resolve() == database.path]
+        return [path.parent for path in (*names, database.path)]
 
     @property
     def unconverted(self) -> list[StoredDatabase]:

@@ -1,12 +1,16 @@
 """`pyovn restore --keep-changes` on an imitated installation. tests/clients and tests/clouds have real ones."""
 
 import json
+import shutil
+import signal
 import subprocess
+from types import SimpleNamespace
 
 import pytest
 
 from pyovn.ovsdb.storage.log import encode
 from pyovn.replacement.databases import StoredDatabase
+from pyovn.replacement.older_release import private_folder
 from pyovn.schemas import schema_of_file
 from tests.programs.test_replace import BIN, ROW, files_in, output_of, prefix, pyovn  # noqa: F401
 from tests.waiting import eventually
@@ -122,8 +126,54 @@ def test_failure_of_the_older_northd_changes_nothing(prefix, pyovn, append):  # 
     failing = NORTHD.replace(f"{BIN}/ovn-sbctl", "echo cannot compile; exit 1;")
     (prefix / "lib/pyovn-replaced/ovn-northd/ovn-northd").write_text(failing)
     before = files_in(prefix)
-    assert pyovn(RESTORE, 2).endswith("has not compiled the converted databases: cannot compile\n")
+    assert "has not compiled the converted databases: cannot compile" in pyovn(f"{RESTORE} --check", 1)
+    assert pyovn(f"{RESTORE} --force", 2).endswith("has not compiled the converted databases: cannot compile\n")
     assert without_locks(files_in(prefix)) == before
+
+
+def test_warnings_of_the_older_release_about_the_rows_need_force(prefix, pyovn, append):  # noqa: F811
+    warnings = "echo 'now|1|reconnect|WARN|refused'; echo 'now|2|northd|WARN|bad next hop'; "
+    northd = NORTHD.replace(f"{BIN}/ovn-sbctl", f"{warnings}{BIN}/ovn-sbctl")
+    (prefix / "lib/pyovn-replaced/ovn-northd/ovn-northd").write_text(northd)
+    assert "upstream's ovn-trace is missing" in pyovn(f"{RESTORE} --check", 1)
+
+    tracer = prefix / "bin/ovn-trace"
+    tracer.write_text("#!/bin/sh\necho 'now|1|ovntrace|WARN|flags.new: parsing expression failed'\n")
+    tracer.chmod(0o755)
+    obstacles = [line.strip() for line in pyovn(RESTORE, 1).splitlines() if "obstacle" in line]
+    assert obstacles == [
+        "obstacle: the older release warns: bad next hop",
+        "obstacle: the older release warns: flags.new: parsing expression failed",
+    ]
+    pyovn(f"{RESTORE} --force")
+
+
+def test_conversion_needs_room(pyovn, append, monkeypatch):  # noqa: F811
+    monkeypatch.setattr(shutil, "disk_usage", lambda folder: SimpleNamespace(free=1024))
+    assert "but 1 KiB are free" in pyovn(RESTORE, 1)
+
+
+def test_run_after_an_interruption_keeps_the_copy_of_the_converted_file(prefix, pyovn, append):  # noqa: F811
+    northbound = prefix / "db/ovnnb_db.db"
+    northbound.rename(copy := prefix / "db/ovnnb_db.db.before-restore")
+    before = copy.read_bytes()
+    northbound.write_bytes(encode(older_schema("ovn-nb.ovsschema")) + encode({"NB_Global": {ROW: {}}}))
+    assert json.loads(pyovn(f"{RESTORE} --json"))["backups"] == [f"{prefix}/db/ovnsb_db.db.before-restore"]
+    assert copy.read_bytes() == before
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
+def test_signal_removes_the_private_directory(number):
+    with pytest.raises(KeyboardInterrupt), private_folder() as folder:
+        signal.raise_signal(number)
+    assert not folder.exists()
+    assert signal.getsignal(number) is signal.SIG_DFL
+
+
+def test_unused_database_files_are_named(prefix, pyovn, append):  # noqa: F811
+    shutil.copy(prefix / "db/ovnnb_db.db", other := prefix / "db/other.db")
+    (prefix / "lib/pyovn-replaced/ovn-nb.ovsschema/databases").write_text(f"{other}\n")
+    assert f"{prefix}/db/other.db, {prefix}/db/ovnnb_db.db" in pyovn(RESTORE, 2)
 
 
 def test_database_of_a_running_server_is_not_converted(prefix, pyovn, append, tmp_path):  # noqa: F811

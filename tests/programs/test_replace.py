@@ -7,6 +7,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import tempfile
 from contextlib import nullcontext
 from functools import partial
 from itertools import count
@@ -486,6 +487,22 @@ def test_conversion_needs_room_for_three_copies_and_a_repeated_step_checks_again
     pyovn("replace schemas")
     disk.free = size
     assert "KiB are free" in pyovn("replace schemas", 1)
+
+
+def test_conversion_needs_inodes(pyovn, monkeypatch):
+    monkeypatch.setattr(shutil, "disk_usage", lambda folder: SimpleNamespace(free=1 << 30))
+    monkeypatch.setattr(os, "statvfs", lambda folder: SimpleNamespace(f_files=40, f_favail=3))
+    assert "inodes in" in pyovn("replace schemas", 1)
+
+
+def test_conversion_needs_room_beside_the_link_to_a_database(prefix, pyovn, monkeypatch):
+    link = prefix / "db/ovnnb_db.db"
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as elsewhere:
+        for file in prefix.glob("db/*.db"):
+            file.symlink_to(shutil.move(file, elsewhere))
+        free = {link.parent: 0, Path(elsewhere): 1 << 30}
+        monkeypatch.setattr(shutil, "disk_usage", lambda folder: SimpleNamespace(free=free[folder]))
+        assert f"in {link.parent}, but 0 KiB are free" in pyovn("replace schemas", 1)
 
 
 def test_repeated_step_renews_only_a_stale_backup_and_keeps_the_older_one(prefix, pyovn):
