@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple, TypeAlias
 
-from pyovn.catalogue.fault import Fate, Fault, Row, Strength, lost_if
+from pyovn.catalogue.fault import Fate, Fault, Row, Strength
 from pyovn.catalogue.fix import Blank, Guess, Rebind, atom, command, nbctl
 from pyovn.catalogue.hosts import Host, runs_controller
 from pyovn.catalogue.kinds import Kind
@@ -229,7 +229,7 @@ def _migration_is_finished(port: Port, facts: Facts) -> Fault | None:
         words += "--", "remove", TABLE, port.name, "options", SwitchPortOptions.activation_strategy
     guess = f"it is a guess that the VM has arrived on {target.title}"
     fix = nbctl(*words, guess=guess, need=Rebind(port.name, target.title))
-    return replace(port.fault(Kind.UNFINISHED_MIGRATION, predicate, "options", fix), fate=lost_if(not awaits_rarp))
+    return replace(port.fault(Kind.UNFINISHED_MIGRATION, predicate, "options", fix), fate=Fate.PERHAPS_LOST)
 
 
 def _local_interface_is_usable(port: Port, facts: Facts) -> Fault | None:

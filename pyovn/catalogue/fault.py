@@ -36,7 +36,7 @@ class Strength(IntEnum):
     PLACE = 3
     """One row, host or hop, but not its mistake: "the switch of n1 drops the probe"."""
     CAUSE = 4
-    """A mistake: "left and right both have the address 10.0.1.12"."""
+    """A mistake, with or without a fix: "left and right both have the address 10.0.1.12"."""
     REPLY = 5
     """The reply to a real packet, which refutes every loss before it."""
 
@@ -105,9 +105,11 @@ class Fault(Value, frozen=True):
     def strength(self) -> Strength:
         if self.fate is Fate.ANSWERED:
             return Strength.REPLY
-        # The fix of a feature applies only after the twin has lost the packets.
-        has_fix = self.remedy and self.fate is not Fate.UNMODELLED
-        if has_fix or self.is_row_wrong:
+        explains_loss = self.row and self.fate in (Fate.LOST, Fate.PERHAPS_LOST) and not self.missing
+        if self.fate is Fate.UNMODELLED:
+            # This is a limit of the engine. Its row and its fix apply only after the twin has lost the packets.
+            shown = Strength.SUSPECTS
+        elif explains_loss or self.remedy or self.is_row_wrong:
             shown = Strength.CAUSE
         elif self.row or self.is_lost:
             shown = Strength.PLACE

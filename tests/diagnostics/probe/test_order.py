@@ -27,12 +27,16 @@ PREDICTED = {
     "assumption": Fault("assumption", ROW, (FIX,), max_strength=Strength.ASSUMPTION),
     "missing fact": Fault("missing fact", fate=Fate.PERHAPS_LOST, missing="a route"),
     "doubtful host": Fault("doubtful host", Row("Chassis", "n2", "name"), fate=Fate.AT_RISK),
+    "feature": Fault("feature", ROW, (FIX,), Fate.UNMODELLED),
+    "cause without a fix": Fault("cause without a fix", ROW, fate=Fate.PERHAPS_LOST),
     "possible cause": Fault("possible cause", ROW, (FIX,), Fate.PERHAPS_LOST),
     "certain cause": Fault("certain cause", ROW, (FIX,)),
 }
 OBSERVED = {
     "suspects": Outcome(UNLOCATED, "suspects"),
+    "not left": Outcome(UNLOCATED, "not left", has_not_left=True),
     "hop": Outcome(LOCATED, "hop"),
+    "flow": Outcome(LOCATED, "flow", row=ROW),
     "firewall": Outcome(LOCATED, "firewall", nbctl("sync")),
     "reply": Outcome(ANSWERED),
 }
@@ -44,6 +48,13 @@ OBSERVED = {
         ("missing fact", "suspects", UNKNOWN, "suspects"),
         ("doubtful host", "suspects", UNKNOWN, "doubtful host"),
         ("doubtful host", "hop", NO, "hop"),
+        ("doubtful host", "not left", UNKNOWN, "doubtful host"),
+        ("feature", "not left", UNKNOWN, "not left"),
+        ("feature", "hop", NO, "hop"),
+        ("cause without a fix", "hop", NO, "cause without a fix"),
+        ("cause without a fix", "firewall", NO, "firewall"),
+        ("possible cause", "not left", NO, "possible cause"),
+        ("possible cause", "flow", NO, "possible cause"),
         ("possible cause", "suspects", UNKNOWN, "possible cause"),
         ("possible cause", "hop", NO, "possible cause"),
         ("possible cause", "firewall", NO, "firewall"),
@@ -67,6 +78,38 @@ def test_duplicate_address_stays_in_the_first_line(net, undo):
     net.cable("vm3", "loss=100%")
     first_line = probe(net, "--no-preview vm1 vm3 icmp")[1].splitlines()[0]
     assert all(word in first_line for word in ("vm3", "vm4", "10.0.1.3")), first_line
+
+
+def test_feature_that_the_engine_lacks_does_not_head_the_answer_for_a_lost_probe(net):
+    nb(
+        net,
+        "lsp-add web gw -- lsp-set-type gw l2gateway -- lsp-set-addresses gw unknown "
+        "-- lsp-set-options gw network_name=outside l2gateway-chassis=nX",
+    )
+    first_line, _, rest = probe(net, "--no-preview vm1 10.0.1.99 icmp")[1].partition("\n")
+    assert "ARP request" in first_line and "L2 gateway" in rest, first_line
+
+
+def test_unannounced_virtual_port_stays_in_the_first_line(net):
+    nb(
+        net,
+        "lsp-add db vip -- lsp-set-addresses vip '02:00:00:00:00:50 10.0.2.50' -- lsp-set-type vip virtual "
+        "-- lsp-set-options vip virtual-ip=10.0.2.50 virtual-parents=vm2",
+    )
+    question = "--no-preview vm1 vip icmp"
+    for _, text in (probe(net, question), capture(net, question, "ping -c 1 -W 1 10.0.2.50")):
+        assert "none of its parents has announced its address" in text.splitlines()[0], text
+        assert "physical networks" not in text, text
+
+
+def test_reply_outranks_an_unfinished_migration_that_blocks_nothing(net):
+    nb(net, "lsp-set-options vm3 requested-chassis=n1,n2")
+    net.wait(1)
+    net.must("vm1", "ping -c 1 10.0.1.3")
+    without = net.sh("n1", "pyovn why --no-preview vm1 vm3 icmp").out
+    assert without.startswith("unknown: vm3 is in an unfinished migration"), without
+    _, text = probe(net, "--no-preview vm1 vm3 icmp")
+    assert text.startswith("yes: vm1 reaches vm3") and "unfinished migration" in text, text
 
 
 def test_dhcp_options_that_no_port_uses_are_proposed_with_and_without_a_probe(net):

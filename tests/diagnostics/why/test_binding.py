@@ -59,6 +59,13 @@ def test_external_port_needs_a_group_with_a_member(net, group, condition):
     assert condition in problems(net)
 
 
+def test_answer_for_a_packet_that_misses_an_external_port_names_its_missing_group(net):
+    nb(net, "lsp-add web bm -- lsp-set-type bm external -- lsp-set-addresses bm '02:00:00:00:aa:aa 10.0.1.50'")
+    answer = why(net, "--no-history vm1 bm icmp")
+    assert "bm is an external port without an HA chassis group" in answer["sentence"]
+    assert answer["row"]["column"] == "ha_chassis_group"
+
+
 def test_external_port_without_a_host_still_reaches_its_neighbors(net):
     nb(net, f"{EXTERNAL} {GROUP}")
     assert why(net, "bm p1 icmp")["reached"]

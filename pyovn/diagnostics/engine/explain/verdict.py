@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from pyovn.catalogue.fault import Fate, Fault, strongest
+from pyovn.catalogue.fault import Fate, Fault, Strength, strongest
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.result import Answer, Verdict, notes_besides
 
@@ -114,4 +114,7 @@ def undecided_by(answer: Answer, reason: Fault) -> Answer:
     """The *unknown* answer that has this reason, with the path and the notes of `answer`."""
     if answer.verdict is UNKNOWN and reason.repeats(answer.reason):
         return answer
-    return judged(replace(answer, verdict=YES), [replace(reason, fate=Fate.PERHAPS_LOST, remedy=())])
+    # The reason stays a doubt, although it heads the answer like a loss.
+    strength = Strength.CAUSE if reason.is_row_wrong else Strength.PLACE
+    doubt = replace(reason, fate=Fate.PERHAPS_LOST, remedy=(), max_strength=min(strength, reason.max_strength))
+    return judged(replace(answer, verdict=YES), [doubt])

@@ -90,7 +90,7 @@ def _outside_ovn(question: Question, predicted: Answer) -> Outcome:
     target = predicted.destination
     sentence = f"OVN does not take in the traffic for {target}, so only a machine outside it can answer"
     advice = f"if a VM has added that address, ask about VM@{target}"
-    return Outcome(UNLOCATED, sentence, advice=advice, min_strength=Strength.PLACE)
+    return Outcome(UNLOCATED, sentence, advice=advice, min_strength=Strength.CAUSE)
 
 
 def _own_port(host: ProbeHost | None, sender: LogicalPort) -> VmPort | None:

@@ -53,7 +53,9 @@ class Outcome(NamedTuple):
     @property
     def evidence(self) -> Fault:
         assert self.fate is not None
-        return Fault(self.sentence, self.row, (self.fix,) if self.fix else (), self.fate, missing=self.missing)
+        fault = Fault(self.sentence, self.row, fate=self.fate, missing=self.missing)
+        # The row at which a real packet ends is only a place.
+        return fault.with_fix(self.fix) if self.fix else replace(fault, max_strength=Strength.PLACE)
 
     @property
     def strength(self) -> Strength:
@@ -97,14 +99,19 @@ def with_outcome(predicted: Answer, outcome: Outcome, result: ProbeResult) -> An
 
 
 def _with_known_cause(answer: Answer, reason: Fault, outcome: Outcome) -> Answer:
-    """Keep the first line, the row and the fix of the prediction. The probe shows only whether the packet is lost."""
+    """Keep the first line, the row and the fix of the prediction. The probe shows only whether the packet is lost.
+
+    Only a cause can head a *no*. Weaker evidence, such as a host that lags, may have nothing to do with the loss.
+    """
     answer = replace(answer, notes=(outcome.sentence, *answer.notes))
-    fate = LOCATED if outcome.has_not_left else outcome.evidence.fate
+    is_confirmed = reason.strength is Strength.CAUSE and (outcome.fate is LOCATED or outcome.has_not_left)
+    fate = LOCATED if is_confirmed else UNLOCATED
     if answer.verdict is UNCONFIRMED:
         confirmed = replace(reason, row=answer.row or reason.row, remedy=answer.remedy, fate=fate)
         answer = _overturned(answer, confirmed)
-    elif fate is LOCATED:
-        answer = replace(answer, verdict=NO, missing=())
+    elif is_confirmed:
+        # The advice of the outcome is for a consequence of this cause.
+        return replace(answer, verdict=NO, missing=())
 
     # A cloud's change and a fix that has failed its test are in the advice.
     has_fix = answer.remedy or answer.owner or answer.effect
@@ -135,6 +142,8 @@ def _after_reply(answer: Answer, outcome: Outcome) -> Answer:
             return _overturned(answer, _DISAGREEMENT)
         note = f"the reply refutes this assumption about the outside: {answer.sentence}"
         answer = replace(answer, notes=(note, *answer.notes), depends=(), passes="", opens=(), closes=(), changes=())
+    elif not answer.reached and answer.reason and answer.reason.strength is Strength.CAUSE:
+        answer = replace(answer, notes=(f"according to the databases: {answer.sentence}", *answer.notes))
 
     sentence = answer.sentence
     if not answer.reached:

@@ -109,6 +109,13 @@ def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) ->
         yield fault
 
 
+def unbound_external_receiver(question: Question) -> Iterator[Fault]:
+    """The fault that `unbound` leaves out. It loses no packet by itself, but belongs to the account of a loss."""
+    port = question.goal.port
+    if port and port.kind == "external" and (fault := binding_fault(question, port)):
+        yield fault
+
+
 def binding_fault(question: Question, port: LogicalPort) -> Fault | None:
     """The reason why a port has no host, with its effect on the packets of the question."""
     row = question.northbound.named(nb.LogicalSwitchPort, port.name)

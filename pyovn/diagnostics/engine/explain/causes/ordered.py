@@ -23,7 +23,7 @@ from pyovn.diagnostics.engine.explain.causes.drift import drift_behind
 from pyovn.diagnostics.engine.explain.causes.floating_ips import misplaced_floating_ips
 from pyovn.diagnostics.engine.explain.causes.lost_replies import wrong_source
 from pyovn.diagnostics.engine.explain.causes.mac_bindings import stale_bindings
-from pyovn.diagnostics.engine.explain.causes.machines import port_faults
+from pyovn.diagnostics.engine.explain.causes.machines import port_faults, unbound_external_receiver
 from pyovn.diagnostics.engine.explain.causes.outside import decided_elsewhere, unknown_entry
 from pyovn.diagnostics.engine.explain.causes.routes import unused_routes_on_path
 from pyovn.diagnostics.engine.explain.causes.trace import losses
@@ -32,7 +32,14 @@ from pyovn.diagnostics.engine.explain.known import known_faults
 from pyovn.diagnostics.engine.explain.near_path import key_of_row, rows_near
 from pyovn.diagnostics.engine.explain.question import Question
 
-BESIDE_PATH = (uplink_faults, wrong_source, unused_routes_on_path, misplaced_floating_ips, emptied_balancers)
+BESIDE_PATH = (
+    uplink_faults,
+    wrong_source,
+    unused_routes_on_path,
+    misplaced_floating_ips,
+    emptied_balancers,
+    unbound_external_receiver,
+)
 """The searches for a fault that only this packet reveals, the most certain first."""
 MAX_FAULTS = 3
 """The number of known faults that one answer names."""
