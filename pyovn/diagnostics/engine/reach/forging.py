@@ -6,6 +6,22 @@ db, `Attack.delivered` has the packets in which a web VM without port security u
 
 The sender chooses all headers, including the destination, so its packets go everywhere. `Watch` limits the search to
 the packets that can still reach a watched port.
+
+A packet that leaves for a physical network can come back, so `Attack` works in rounds. For example:
+
+    web1 ─ r1, with SNAT to 172.16.0.11 ─┬─ provider network, with an external router
+    web2 ─ r2, with SNAT to 172.16.0.12 ─┤
+    db ─── r3 ───────────────────────────┘
+
+The first round follows the packets of web1 and web2 to the provider network. The second lets them enter again at each
+router, and so on until a round has no new packets. With many routers, that would take too long. Three shortcuts help:
+
+- `_with_symbolic_sources` merges the packets that return from r1 and r2, so that they pass r3 in one walk.
+- `standing_for` skips a packet if an earlier one has entered by the same port, and only their past differs.
+- `_able_to_send` finds the senders outside that need no detour, because they can send the same packet directly.
+
+None of them hides an arrival, because the logical flows see only a packet's port and its present headers. A packet is
+skipped only if another one from the same sender is followed with the same port and headers.
 """
 
 from __future__ import annotations
@@ -278,7 +294,18 @@ def _as_fragment(packets: PacketSet, *, is_later: bool) -> PacketSet:
 
 
 def _with_symbolic_sources(packets: PacketSet) -> PacketSet:
-    """Move the source addresses that routers have set into extra dimensions, so that all routers' packets merge."""
+    """Move the source addresses that routers have set into extra dimensions, so that all routers' packets merge.
+
+    Only sets with equal fields merge, while their boxes may differ. For example:
+
+                  The field ip4.src       The boxes
+        before    172.16.0.11             sent by web1
+                  172.16.0.12             sent by web2
+        after     the extra dimension     sent by web1, with 172.16.0.11 in that dimension
+                                          sent by web2, with 172.16.0.12 in that dimension
+
+    Nothing is lost: each box keeps its own address, and a flow that matches on `ip4.src` divides the set again.
+    """
     # For each extra dimension, its new values; None if an earlier round has set them.
     extra: list[RangeSet | None] = []
     for field, (symbol, anything) in headers.REWRITTEN[packets.ipv6].items():
@@ -314,8 +341,12 @@ def standing_for(packets: PacketSet, boxes: Collection[Box]) -> Collection[Box]:
     routers are too many to list for each original packet. So after an external router, one packet stands for all that
     differ from it only in the addresses that have been overwritten. The destination IP address is not among them,
     because it also names the target.
+
+    For example, web1 sends from 10.0.1.2 and from 10.0.1.3. After r1 and the external router, both packets have the
+    source 172.16.0.11 and the same MAC addresses. No later flow can tell them apart, so the first arrives if the second
+    does. The search therefore finds every sender and target, but not every original source address.
     """
-    if packets.doubt != OUTSIDE_ROUTER:
+    if not packets.is_routed_back:
         return boxes
     free = {ETH_SRC: headers.ANY_MAC, ETH_DST: headers.ANY_MAC}
     if packets.source != headers.SOURCE[packets.ipv6]:
@@ -474,6 +505,7 @@ class Attack:
                 reentry.fields[slot.ETH_SRC] = UNKNOWN_MAC
                 reentry.fields[slot.ETH_DST] = mac
                 reentry.doubt = OUTSIDE_ROUTER
+                reentry.is_routed_back = True
                 yield reentry
 
     def _routes(self, switch: str) -> dict[int, Sequence[Range]]:
@@ -483,7 +515,12 @@ class Attack:
         return self._known_routes[switch]
 
     def _able_to_send(self, packets: PacketSet) -> dict[Hashable, int]:
-        """The packets' senders outside that can produce their present IP headers directly, each with its elements."""
+        """The packets' senders outside that can produce their present IP headers directly, each with its elements.
+
+        For example, a machine on the provider network sends a packet to r1, which routes it out again. It has only new
+        MAC addresses and a lower TTL, so the machine could have sent it to r3 itself, and the first round has tried
+        that. After SNAT, this holds only for a machine that may use any source address. After DNAT, it holds for none.
+        """
         outsiders: dict[Hashable, int] = {}
         for element in members(spread(packets.boxes, SENDER) & self._outsiders):
             spoofer = self.spoofers[element]
@@ -536,6 +573,7 @@ class Attack:
         entered.fields[: slot.REG0] = packets.fields[: slot.REG0]
         entered.choices = packets.choices
         entered.doubt = packets.doubt
+        entered.is_routed_back = packets.is_routed_back
         entered.trail = packets.trail
         return on_wire(entered)
 

@@ -25,7 +25,7 @@ class PacketSet:
 
     __slots__ = (
         "assumed", "boxes", "choices", "connections", "datapath", "doubt", "facts", "fields", "gone", "hops",
-        "pipeline", "stack", "table", "trail",
+        "is_routed_back", "pipeline", "stack", "table", "trail",
     )  # fmt: skip
 
     def __init__(self, datapath: Datapath, fields: list[Bits], boxes: list[Box]) -> None:
@@ -51,6 +51,8 @@ class PacketSet:
         """If this path depends on something that the databases do not show, a sentence that describes it; otherwise
         empty.
         """
+        self.is_routed_back = False
+        """Whether an external router has sent these spoofed packets back in. That is then their `doubt`."""
         self.trail: Trail = None
         self.gone = False
         """Whether the actions have forwarded a copy of these packets. If so, reaching the end of the actions does not
@@ -69,6 +71,7 @@ class PacketSet:
         duplicate.assumed = self.assumed
         duplicate.trail = self.trail
         duplicate.doubt = self.doubt
+        duplicate.is_routed_back = self.is_routed_back
         duplicate.facts = self.facts
         return duplicate
 
@@ -96,6 +99,7 @@ class PacketSet:
             self.assumed,
             self.facts,
             self.doubt,
+            self.is_routed_back,
             id(self.trail),
         )
 

@@ -17,7 +17,6 @@ from pyovn.diagnostics.engine.explain.survey import Reachability, SurveyTerms, s
 from pyovn.diagnostics.engine.explain.traffic_lines import TrafficLine, lines
 from pyovn.diagnostics.engine.explain.unknown import is_stranger, may_be_outside, not_followed, reviewed, undecided
 from pyovn.diagnostics.engine.explain.verdict import NO, UNKNOWN, YES
-from pyovn.diagnostics.engine.reach.forging import OUTSIDE_ROUTER
 from pyovn.diagnostics.engine.reach.space import Box, subtract, to_others
 from pyovn.diagnostics.engine.reach.values import OUTPORT
 from pyovn.diagnostics.model.database.memory import remembered
@@ -244,7 +243,7 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
     sure = [each for each in arrived if not each.doubt]
     # For a path through an external router, prefer the example of `arrived`, which has a packet and continues to the
     # receiver.
-    is_routed_back = any(each.doubt == OUTSIDE_ROUTER for each in arrived)
+    is_routed_back = any(each.is_routed_back for each in arrived)
     if not sure and not is_routed_back and (plain.result != OK or not arrived):
         if plain.result != OK:
             return plain

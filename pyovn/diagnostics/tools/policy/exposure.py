@@ -101,6 +101,8 @@ class Arrival(NamedTuple):
     packets: PacketSet
     doubt: str = ""
     """A condition outside the databases on which the arrival depends, if any."""
+    is_routed_back: bool = False
+    """Whether that condition is that an external router sends the packets back in."""
 
 
 class _Plan(NamedTuple):
@@ -119,7 +121,9 @@ def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Expo
             continue
         ends = _plan(network, senders, targets, terms, ipv6).senders
         unread = _not_understood(attack)
-        for target, packets, doubt in _at_targets(attack, targets, terms):
+        for target, packets, relay_doubt in _at_targets(attack, targets, terms):
+            doubt = relay_doubt or packets.doubt
+            is_routed_back = packets.is_routed_back and not relay_doubt
             elements = members(spread(packets.boxes, SENDER))
             itself = sum(1 << each for each in elements if _is_same(ends[each], target, attack.watch, packets))
             _, from_others = divide(packets.boxes, SENDER, itself)
@@ -132,7 +136,7 @@ def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Expo
             if sure:
                 yield Arrival(attack, ends, target, packets.copy(sure))
             if boxes:
-                yield Arrival(attack, ends, target, packets.copy(boxes), doubt or DATAPATHS)
+                yield Arrival(attack, ends, target, packets.copy(boxes), doubt or DATAPATHS, is_routed_back)
 
 
 def ways_not_followed(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms) -> Iterator[Fault]:
@@ -330,7 +334,7 @@ def _is_one_address(address: PortAddress) -> bool:
 
 
 def _at_targets(attack: Attack, targets: EndSet, terms: ExposureTerms) -> Iterator[tuple[End, PacketSet, str]]:
-    """The delivered packets, each with the target that they are attributed to, and a description of any uncertainty."""
+    """The delivered packets, each with the target that they are attributed to, and the doubt if they need a relay."""
     network = attack.network
     ipv6 = attack.watch.ipv6
     by_port: dict[str, list[End]] = {}
@@ -342,13 +346,13 @@ def _at_targets(attack: Attack, targets: EndSet, terms: ExposureTerms) -> Iterat
         port = network.port_at(number_at(packets.fields[OUTPORT], 0))
         assert port is not None
         for end in by_port.get(port.name, ()):
-            yield end, packets.copy(_for_end(attack, end, port, packets, terms)), packets.doubt
+            yield end, packets.copy(_for_end(attack, end, port, packets, terms)), ""
         if not is_chosen(packets.destination):
             for end in addresses:
-                yield end, packets.copy(divide(packets.boxes, IP_DST, span_of(end, ipv6=ipv6))[0]), packets.doubt
+                yield end, packets.copy(divide(packets.boxes, IP_DST, span_of(end, ipv6=ipv6))[0]), ""
         yield from _relayed(attack, targets, port, packets)
     for end, packets in product(addresses, attack.reflected):
-        yield end, packets.copy(divide(packets.boxes, IP_DST, span_of(end, ipv6=ipv6))[0]), packets.doubt
+        yield end, packets.copy(divide(packets.boxes, IP_DST, span_of(end, ipv6=ipv6))[0]), ""
 
 
 def _for_end(attack: Attack, end: End, port: LogicalPort, packets: PacketSet, terms: ExposureTerms) -> list[Box]:
