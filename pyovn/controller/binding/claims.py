@@ -44,17 +44,18 @@ class Claims:
                 continue
             if binding.taken and self._awaits_switch(binding.port, waited_since.get(binding.port, now), now):
                 continue
-            if binding.taken and now < last + MEMORY_S and not self._may_be_yielded(binding.port):
+            if binding.taken and now < last + MEMORY_S:
                 self._report(binding.port)
             if binding.chassis is not None:
                 self._at[binding.port] = now
             allowed.append(binding)
         return allowed
 
-    def _may_be_yielded(self, port: str) -> bool:
-        """Whether a port is one that gateways yield to each other. It can move back and forth without a dispute."""
+    def _memory_s(self, port: str) -> float:
+        """A port that gateways yield to each other moves back and forth without a dispute, so only the pause counts."""
         row = self._db.get(sb.PortBinding, port)
-        return row is not None and row.type in GATEWAY_TYPES and is_in_use(self._db)
+        may_be_yielded = row is not None and row.type in GATEWAY_TYPES and is_in_use(self._db)
+        return PAUSE_S if may_be_yielded else MEMORY_S
 
     def _awaits_switch(self, port: str, since: float, now: float) -> bool:
         """Whether taking a gateway port must wait for a sign of life from ovs-vswitchd.
@@ -70,8 +71,8 @@ class Claims:
         return True
 
     def _forget(self, now: float) -> None:
-        """Discard claims older than `MEMORY_S`, and stop reporting their ports as contested."""
-        for port in [port for port, at in self._at.items() if at + MEMORY_S <= now]:
+        """Discard old claims, and stop reporting their ports as contested."""
+        for port in [port for port, at in self._at.items() if at + self._memory_s(port) <= now]:
             del self._at[port]
             known = self._db.get(Contested, port)
             self._db.feed([Fact(Contested, port, known, None)] if known else [])
