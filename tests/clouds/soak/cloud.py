@@ -82,11 +82,12 @@ class Guest(Machine):
 class Cloud:
     """`upstream` is the directory of upstream's installation, if its daemons are to run instead of ours.
 
-    Our gateways yield when an uplink fails.
+    Our gateways yield when an uplink fails, and copy their connections to each other.
     """
 
     def __init__(self, site, upstream):
         self.site = site
+        self.copies_connections = not upstream
         self.cluster = Cluster(site, upstream)
         self.small_disk = site.directory / "h2"
         self.small_disk.mkdir()
@@ -101,6 +102,7 @@ class Cloud:
             for gateway in (self.gateway, self.steady_gateway):
                 gateway.configure("ovn-uplink-failover", "true")
                 gateway.configure("ovn-uplink-probe", f"public:{UPLINK},public:{UPLINK6}")
+                gateway.configure("ovn-copy-connections", "true")
         self.guests = {}
         self._timed_changes = 0
         self._dhcp = {subnet: self._create_dhcp(subnet) for subnet in SUBNETS}

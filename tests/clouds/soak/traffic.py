@@ -18,10 +18,7 @@ _PATHS = (
     ("outside", CENTRAL_IP),
 )  # fmt: skip
 """Within each host, between the hosts, through each gateway, and to floating IPs."""
-_BALANCED = {("t1s1n11", PRIVATE_VIP): ("tcp/22",), ("outside", PUBLIC_VIP): ()}
-"""The paths to VIPs, with their lasting traffic. A gateway that takes over may choose another backend, which resets the
-connection.
-"""
+_TO_VIPS = (("t1s1n11", PRIVATE_VIP), ("outside", PUBLIC_VIP))
 _FORBIDDEN = (
     ("t1s1n11", "", "10.0.2.11", FORBIDDEN_PORT),
     ("t1s1n11", "", "10.0.2.12", FORBIDDEN_PORT),
@@ -43,8 +40,8 @@ class Traffic(contextlib.ExitStack):
         machines = cloud.guests | {"outside": cloud.site.outside}
         self.open, self.new = [], []
         """The `Pulse`s of lasting connections, and those of new connections and DHCP."""
-        for name, address in (*_PATHS, *_BALANCED):
-            for traffic in _BALANCED.get((name, address), ("tcp/22", "udp/5000")):
+        for name, address in (*_PATHS, *_TO_VIPS):
+            for traffic in _lasting_traffic(cloud, address):
                 self.open.append(self._keep(probes.Stream(machines[name], address, traffic, _INTERVAL_S)))
             connect = partial(probes.probe, machines[name], address, "tcp/22", answer_s=0.5)
             self.new.append(
@@ -58,6 +55,13 @@ class Traffic(contextlib.ExitStack):
 
     def _keep(self, pulse):
         return self.enter_context(contextlib.closing(pulse))
+
+
+def _lasting_traffic(cloud, address):
+    if address == PUBLIC_VIP and not cloud.copies_connections:
+        # A gateway that takes over may choose another backend, which resets the connection.
+        return ()
+    return ("tcp/22",) if address in (PRIVATE_VIP, PUBLIC_VIP) else ("tcp/22", "udp/5000")
 
 
 def _gets_offer(guest):
