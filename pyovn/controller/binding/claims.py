@@ -51,11 +51,9 @@ class Claims:
             allowed.append(binding)
         return allowed
 
-    def _memory_s(self, port: str) -> float:
-        """A port that gateways yield to each other moves back and forth without a dispute, so only the pause counts."""
+    def _is_gateway_port(self, port: str) -> bool:
         row = self._db.get(sb.PortBinding, port)
-        may_be_yielded = row is not None and row.type in GATEWAY_TYPES and is_in_use(self._db)
-        return PAUSE_S if may_be_yielded else MEMORY_S
+        return row is not None and row.type in GATEWAY_TYPES
 
     def _awaits_switch(self, port: str, since: float, now: float) -> bool:
         """Whether taking a gateway port must wait for a sign of life from ovs-vswitchd.
@@ -63,8 +61,7 @@ class Claims:
         A switch that is stopped still shows its BFD sessions as up, so its host would keep taking the port back from
         its successor.
         """
-        row = self._db.get(sb.PortBinding, port)
-        if row is None or row.type not in GATEWAY_TYPES or self._switch.responded_at >= since:
+        if not self._is_gateway_port(port) or self._switch.responded_at >= since:
             return False
         self._waiting_since[port] = since
         self._switch.probe(now)
@@ -72,7 +69,12 @@ class Claims:
 
     def _forget(self, now: float) -> None:
         """Discard old claims, and stop reporting their ports as contested."""
-        for port in [port for port, at in self._at.items() if at + self._memory_s(port) <= now]:
+        expired = {port for port, at in self._at.items() if at + MEMORY_S <= now}
+        if self._at and is_in_use(self._db):
+            # Gateways that yield move a port back and forth without a dispute, so only the pause counts.
+            past_pause = [port for port, at in self._at.items() if at + PAUSE_S <= now]
+            expired.update(filter(self._is_gateway_port, past_pause))
+        for port in expired:
             del self._at[port]
             known = self._db.get(Contested, port)
             self._db.feed([Fact(Contested, port, known, None)] if known else [])
