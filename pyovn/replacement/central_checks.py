@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 
 from pyovn.catalogue.releases import (
@@ -11,6 +10,7 @@ from pyovn.catalogue.releases import (
     OWN_RELEASE,
     UNPIN_ADVICE,
     ControllerAge,
+    Release,
     frozen_by_takeover,
     hosts_of_age,
     northd_release,
@@ -123,10 +123,20 @@ def disk_space(installation: Installation) -> Iterator[Concern]:
 
 def converted_release(installation: Installation) -> Iterator[Concern]:
     """The schemas do not name their release, but ovn-northd has recorded its own in the southbound database."""
-    with suppress(CannotCheck):
+    try:
         northd = northd_release(installation.central.rows(sb.SBGlobal, "options"))
-        if northd and (problem := CONVERTED_DATABASES.problem_with(str(northd))):
-            yield Concern(problem, "rehearse this step on a test machine")
+    except CannotCheck:
+        # Without a server, the installed ovn-northd is the best evidence.
+        northd = _installed_northd(installation)
+    if problem := CONVERTED_DATABASES.problem_with(str(northd or "")):
+        yield Concern(problem, "rehearse this step on a test machine")
+
+
+def _installed_northd(installation: Installation) -> Release | None:
+    try:
+        return installation.original_release("ovn-northd") if installation.files("ovn-northd") else None
+    except CannotCheck:
+        return None
 
 
 def leftover_override(installation: Installation) -> Iterator[Concern]:

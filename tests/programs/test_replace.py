@@ -438,6 +438,13 @@ def test_untested_release_gets_a_warning(prefix, pyovn, file, version, is_tested
     assert ("is tested with" not in problems(step_of(pyovn, Path(file).name), "warnings")) == is_tested
 
 
+@pytest.mark.parametrize(("version", "is_tested"), [("22.09.1", False), ("23.03.1", True), ("patched", False)])
+def test_conversion_of_stopped_databases_warns_of_an_untested_release(prefix, pyovn, version, is_tested):
+    (prefix / "bin/ovn-northd").write_text(ORIGINAL.replace("25.03.0", version))
+    warnings = problems(step_of(pyovn, "schemas", status=0), "warnings")
+    assert ("the conversion is tested with" not in warnings) == is_tested
+
+
 def test_manual_has_the_table_of_tested_releases():
     rows = (f"| {each.part} | {each.peer} | {each.releases} | {each.with_older or 'not tested'} |" for each in TESTED)
     assert "\n".join(rows) in (ROOT / "docs/guides/install.md").read_text()
