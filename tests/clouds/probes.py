@@ -234,7 +234,8 @@ class Download(Pulse):
             listener.listen()
             self._receiver = open_socket(client, address, "tcp")
             self._receiver.settimeout(PATIENCE_S)
-            self._receiver.connect(listener.getsockname()[:2])
+            self.server_port = listener.getsockname()[1]
+            self._receiver.connect((address, self.server_port))
             self._sender, _ = listener.accept()
         super().__init__(f"the download from {address} to {client.name}", self._pass_block, 0.02)
 

@@ -544,11 +544,11 @@ def test_connections_survive_a_restart_on_the_central_node(site, cloud, shop, co
         site.reaches(client, address, "tcp/22")
 
 
-@pytest.mark.parametrize("command", ["ovn-ctl restart_controller", "ovs-ctl restart"])
+@pytest.mark.parametrize("command", ["ovn-ctl restart_controller", "ovs-ctl restart --system-id={}"])
 def test_connections_survive_a_restart_on_each_host(site, cloud, shop, command):
     for host in cloud.hosts:
         with probes.lasting_traffic(shop.paths):
-            host.sh(command)
+            host.sh(command.format(host.chassis))
             cloud.await_events()
         for client, address in shop.paths:
             site.reaches(client, address, "tcp/22")
@@ -588,7 +588,8 @@ def test_download_through_snat_survives_the_maintenance_of_both_gateways(site, c
         for gateway in gateways:
             stack.enter_context(gateway.configured("ovn-copy-connections", "true"))
         download = stack.enter_context(contextlib.closing(probes.Download(shop.db1, site.outside, WORLD)))
-        eventually(lambda: (gateways[1].gateway_status()["copying"] or {}).get("copies"))
+        # A connection is copied only when it is a few seconds old.
+        eventually(lambda: f"dport={download.server_port})" in gateways[1].sh("ovs-appctl dpctl/dump-conntrack"))
         for gateway in gateways:
             gateway.sh("pyovn drain")
             download.await_answer()
