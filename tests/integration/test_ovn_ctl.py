@@ -209,7 +209,7 @@ def test_enable_keeps_the_paths_of_databases_and_the_options_of_the_switch(
 ):
     unit_options.write_text(with_options("", group, before.split()))
     monkeypatch.setattr(systemd, "is_running", lambda: True)
-    monkeypatch.setattr(systemd, "install_units", lambda folder: [])
+    monkeypatch.setattr(systemd, "install_units", lambda folder, only_group: [])
     monkeypatch.setattr(systemd, "_systemctl", lambda *_: "")
     systemd.enable(group, options.split(), [])
     assert options_in(unit_options.read_text(), group) == after.split()
@@ -219,7 +219,7 @@ def test_enable_keeps_the_paths_of_databases_and_the_options_of_the_switch(
 def enabling(unit_options, monkeypatch):
     """Let `ovn-ctl --enable` write the unit's options, but start nothing."""
     monkeypatch.setattr(systemd, "is_running", lambda: True)
-    monkeypatch.setattr(systemd, "install_units", lambda folder: [])
+    monkeypatch.setattr(systemd, "install_units", lambda folder, only_group: [])
     monkeypatch.setattr(systemd, "_systemctl", lambda *_: "")
     monkeypatch.setattr(service, "await_connections", lambda _: None)
 
@@ -291,7 +291,7 @@ def test_enable_on_a_full_disk_keeps_the_options_of_the_unit(place, unit_options
 
     unit_options.write_text(before := "OVN_CTL_OPTS=--db-nb-port=1\n")
     monkeypatch.setattr(systemd, "is_running", lambda: True)
-    monkeypatch.setattr(systemd, "install_units", lambda folder: [])
+    monkeypatch.setattr(systemd, "install_units", lambda folder, only_group: [])
     monkeypatch.setattr(systemd, "_systemctl", lambda *_: "")
     monkeypatch.setattr(os, "fsync", fail)
     with pytest.raises(OSError, match="No space"):
