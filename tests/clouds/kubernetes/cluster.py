@@ -27,7 +27,7 @@ class Pod(Machine):
         self._api = cluster.api
         self.key = key
         self.node = node
-        self.namespace, name = key.split("/")
+        self._api_namespace, name = key.split("/")
         super().__init__(cluster.site.directory, name)
         self._uid = _create_pod(self._api, key, node, labels)["metadata"]["uid"]
         self._call_plugin("ADD")
@@ -43,7 +43,7 @@ class Pod(Machine):
         _report_running(self._api, key, _addresses_in(networks["default"]))
 
     def _call_plugin(self, command):
-        arguments = f"K8S_POD_NAMESPACE={self.namespace};K8S_POD_NAME={self.name};K8S_POD_UID={self._uid}"
+        arguments = f"K8S_POD_NAMESPACE={self._api_namespace};K8S_POD_NAME={self.name};K8S_POD_UID={self._uid}"
         sandbox = f"CNI_CONTAINERID={self._uid.replace('-', '')} CNI_NETNS=/run/netns/{self.name} CNI_IFNAME=eth0"
         self.node.sh(
             f"CNI_COMMAND={command} {sandbox} CNI_ARGS='{arguments}' CNI_PATH=/ ovn-k8s-cni-overlay "
