@@ -110,8 +110,10 @@ class Cluster:
         zones = Path(directory, "zones")
 
         def are_whole():
-            # `kubectl exec` can lose output and still succeed: https://github.com/kubernetes/kubernetes/issues/124571.
-            self.control.sh(f"cd {directory}; rm -rf zones; set -o pipefail\n{script}")
+            # `kubectl exec` can lose output, with or without an error:
+            # https://github.com/kubernetes/kubernetes/issues/124571.
+            if not self.control.succeeds(f"cd {directory}; rm -rf zones; set -o pipefail\n{script}"):
+                return False
             contents = (file.read_bytes() for file in zones.iterdir())
             return all(content.startswith(b"OVSDB JSON") and b'"tables"' in content for content in contents)
 
