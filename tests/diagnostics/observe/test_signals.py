@@ -67,6 +67,12 @@ def is_asleep(process):
     return Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()[0] == "S"
 
 
+def signal_when_asleep(process, number):
+    """Python handles a signal that arrives just before a blocking read only after that read."""
+    eventually(lambda: is_asleep(process))
+    process.send_signal(number)
+
+
 def ending(process):
     errors = process.communicate(timeout=PATIENCE_S)[1]
     return process.returncode, [line for line in errors.splitlines() if not line.startswith("watching")]
@@ -81,7 +87,7 @@ def test_observe_finishes_its_clean_up_despite_a_second_signal(start, switch, nu
         with switch.asked("observe/read") as answer:
             answer(NO_SAMPLES)
     with switch.asked("observe/read"):
-        process.send_signal(number)
+        signal_when_asleep(process, number)
         with switch.asked("observe/stop") as answer:
             process.send_signal(number)
             answer("")
@@ -92,14 +98,14 @@ def test_observe_ends_although_the_switch_accepts_no_more_connections(start, swi
     process = start("observe", before="from pyovn.command_io import polling; polling.CLEAN_UP_S = 1")
     with switch.asked("observe/read"), socket.socket(socket.AF_UNIX) as waiting:
         waiting.connect(switch.listener.getsockname())
-        process.send_signal(signal.SIGINT)
+        signal_when_asleep(process, signal.SIGINT)
         assert ending(process) == (0, [])
 
 
 def test_interrupted_metrics_prints_no_traceback(start, switch):
     process = start("metrics", before="from pyovn.programs.subcommands import metrics; metrics.TIMEOUT_S = 600")
     with switch.asked("version"):
-        process.send_signal(signal.SIGINT)
+        signal_when_asleep(process, signal.SIGINT)
         assert ending(process) == (130, [])
 
 
@@ -107,9 +113,7 @@ def test_map_that_is_interrupted_while_it_reads_a_file_prints_no_traceback(start
     os.mkfifo(file := tmp_path / "nb.db")
     process = start("map", "--port=0", f"--nb={file}")
     with open(file, "w"):
-        # Python handles a signal that arrives just before a blocking read only after that read.
-        eventually(lambda: is_asleep(process))
-        process.send_signal(signal.SIGINT)
+        signal_when_asleep(process, signal.SIGINT)
         assert ending(process) == (130, [])
 
 
