@@ -125,6 +125,15 @@ def restore_gc_settings():
     gc.callbacks[:] = callbacks
 
 
+@pytest.fixture(autouse=True)
+def restore_signal_handlers():
+    """Restore the handlers of the signals that end a program, which an in-process program may have replaced."""
+    handlers = {number: signal.getsignal(number) for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)}
+    yield
+    for number, handler in handlers.items():
+        signal.signal(number, handler)
+
+
 @pytest.fixture(autouse=True, scope="module")
 def unfreeze_garbage():
     """Free the garbage that a test file has frozen.

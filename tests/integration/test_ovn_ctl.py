@@ -204,13 +204,11 @@ def test_ovs_ctl_uses_the_database_and_chassis_name_of_its_unit(place, unit_opti
         ),
     ],
 )
+@pytest.mark.usefixtures("enabling")
 def test_enable_keeps_the_paths_of_databases_and_the_options_of_the_switch(
-    unit_options, monkeypatch, *, group, before, options, after
+    unit_options, *, group, before, options, after
 ):
     unit_options.write_text(with_options("", group, before.split()))
-    monkeypatch.setattr(systemd, "is_running", lambda: True)
-    monkeypatch.setattr(systemd, "install_units", lambda folder, only_group: [])
-    monkeypatch.setattr(systemd, "_systemctl", lambda *_: "")
     systemd.enable(group, options.split(), [])
     assert options_in(unit_options.read_text(), group) == after.split()
 
@@ -285,14 +283,12 @@ def test_restart_of_a_relay_without_its_source_is_refused_and_the_relay_keeps_ru
     place.run("ovn-ctl", "stop_sb_relay_ovsdb")
 
 
+@pytest.mark.usefixtures("enabling")
 def test_enable_on_a_full_disk_keeps_the_options_of_the_unit(place, unit_options, monkeypatch):
     def fail(_):
         raise OSError(errno.ENOSPC, "No space left on device")
 
     unit_options.write_text(before := "OVN_CTL_OPTS=--db-nb-port=1\n")
-    monkeypatch.setattr(systemd, "is_running", lambda: True)
-    monkeypatch.setattr(systemd, "install_units", lambda folder, only_group: [])
-    monkeypatch.setattr(systemd, "_systemctl", lambda *_: "")
     monkeypatch.setattr(os, "fsync", fail)
     with pytest.raises(OSError, match="No space"):
         systemd.enable("ovn-central", ["--db-nb-port=2"], [])

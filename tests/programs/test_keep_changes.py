@@ -163,10 +163,7 @@ def test_run_after_an_interruption_keeps_the_copy_of_the_converted_file(prefix, 
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
-def test_signal_removes_the_private_directory(request, number):
-    # Programs that earlier tests have run in this process leave their handlers behind.
-    earlier_handler = signal.signal(number, signal.SIG_DFL)
-    request.addfinalizer(lambda: signal.signal(number, earlier_handler))
+def test_signal_removes_the_private_directory(number):
     with pytest.raises(KeyboardInterrupt), private_folder() as folder:
         signal.raise_signal(number)
     assert not folder.exists()
