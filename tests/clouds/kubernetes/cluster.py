@@ -112,7 +112,9 @@ class Cluster:
         def are_whole():
             # `kubectl exec` can lose output, with or without an error:
             # https://github.com/kubernetes/kubernetes/issues/124571.
-            if not self.control.succeeds(f"cd {directory}; rm -rf zones; set -o pipefail\n{script}"):
+            done = self.control.run(f"cd {directory}; rm -rf zones; set -o pipefail\n{script}")
+            if done.returncode:
+                print(f"The databases were not collected: exit status {done.returncode}\n{done.stdout}")
                 return False
             contents = (file.read_bytes() for file in zones.iterdir())
             return all(content.startswith(b"OVSDB JSON") and b'"tables"' in content for content in contents)
