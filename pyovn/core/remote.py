@@ -13,6 +13,7 @@ Scheme = Literal["unix", "tcp", "ssl", "punix", "ptcp", "pssl", "pfd"]
 OVSDB_PORT = 6640
 OPENFLOW_PORT = 6653
 WORD_OF_UNKNOWN = "Address family not supported by protocol"
+REMOTE_FORMS = "use punix:FILE, ptcp:PORT[:IP], pssl:PORT[:IP], unix:FILE, tcp:HOST:PORT, ssl:HOST:PORT or pfd:FD"
 
 
 class RemoteError(Exception):
@@ -62,6 +63,17 @@ def inherited_socket(text: str) -> Remote | None:
     scheme, _, number = text.partition(":")
     is_number = number.isascii() and number.isdigit() and len(number) < 10
     return Remote("pfd", descriptor=int(number)) if scheme == "pfd" and is_number else None
+
+
+def server_remote_error(text: str) -> str:
+    """The reason why `ovsdb-server` refuses to start with this `--remote`; empty if its form is valid."""
+    if not text or text.startswith("db:") or inherited_socket(text):
+        return ""
+    try:
+        parse_remote(text)
+    except RemoteError:
+        return f"{text} is not a valid remote; {REMOTE_FORMS}"
+    return ""
 
 
 def bracketed(host: str) -> str:

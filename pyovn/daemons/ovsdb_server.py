@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pyovn.cli.options import Option
 from pyovn.core.management import REVOCATION_FILE
-from pyovn.core.remote import RemoteError, inherited_socket, parse_remote
+from pyovn.core.remote import inherited_socket, server_remote_error
 from pyovn.daemons.dbserver import DatabaseServer, exists
 from pyovn.daemons.endpoints import Endpoints
 from pyovn.daemons.expiry import ExpiryWatch
@@ -48,7 +48,6 @@ OPTIONS = (
     Option("outgoing-certificate", "required", metavar="FILE", help="the same for --certificate"),
     Option("outgoing-ca-cert", "required", metavar="FILE", help="the same for --ca-cert"),
 )
-REMOTE_FORMS = "use punix:FILE, ptcp:PORT[:IP], pssl:PORT[:IP], unix:FILE, tcp:HOST:PORT, ssl:HOST:PORT or pfd:FD"
 
 
 def setup(process: DaemonProcess, memory: RestartState | None = None) -> DatabaseServer:
@@ -89,11 +88,8 @@ def _require_usable_remotes(endpoints: Endpoints) -> None:
         if remote in endpoints.inherited:
             if error := endpoints.open[remote].error:
                 raise ProgramError(f"cannot listen on {remote}: {error}")
-        elif remote and not remote.startswith("db:"):
-            try:
-                parse_remote(remote)
-            except RemoteError:
-                raise ProgramError(f"{remote} is not a valid remote; {REMOTE_FORMS}") from None
+        elif error := server_remote_error(remote):
+            raise ProgramError(error)
 
 
 def _read_file(process: DaemonProcess, server_commands: ServerCommands) -> None:

@@ -12,6 +12,7 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, parse
 from pyovn.cli.version import version_text
 from pyovn.core.paths import ovn_paths, ovs_paths, switch_lock_file
+from pyovn.core.remote import server_remote_error
 from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.pki import PkiError
 from pyovn.services import commands, keys, service, successors, systemd
@@ -71,6 +72,8 @@ def check_start(daemons: Iterable[Daemon], settings: Settings, *, keeps_files: b
 
 
 def _check_options(daemon: Daemon, settings: Settings) -> None:
+    # A cluster's member is upstream's server, which accepts more forms of remotes.
+    is_cluster_member = bool(daemon.file and daemon.file.cluster)
     for word in daemon.command:
         if word.startswith("--rotate="):
             from pyovn.daemons.real.logging import VlogError, rotation_of
@@ -81,6 +84,9 @@ def _check_options(daemon: Daemon, settings: Settings) -> None:
                 raise ServiceError(str(error)) from None
         elif word.startswith("--remote=punix:"):
             need_folder(word.partition(":")[2])
+        elif word.startswith("--remote=") and not is_cluster_member:
+            if message := server_remote_error(word.removeprefix("--remote=")):
+                raise ServiceError(message)
         elif word.startswith("relay:") and word.endswith(":"):
             raise ServiceError("a relay needs its source: add --db-sb-relay-remote=REMOTES, and its other options")
     if settings.extra or any(name.endswith(("-options", "-log")) for name in settings.given):

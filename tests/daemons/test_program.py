@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from pyovn.cli.version import version_text
-from pyovn.daemons.ovsdb_server import REMOTE_FORMS
+from pyovn.core.remote import REMOTE_FORMS
 from pyovn.runtime.process.daemonize import MIN_LIFE_S
 from pyovn.runtime.process.descriptors import pidfd_open
 from tests.runtime.processes import Place, command

@@ -83,6 +83,25 @@ def test_cluster_member_is_not_restarted_without_its_cluster_options(central):
     assert_refused(central.run("ovn-ctl", "start_nb_ovsdb"), "cluster-local-addr")
 
 
+@pytest.mark.parametrize(
+    "options",
+    [
+        "--db-nb-create-insecure-remote=yes --db-nb-addr=localhost",
+        "--db-nb-create-insecure-remote=yes --db-nb-port=99999",
+        "-- --remote=pvsock:3",
+    ],
+)
+def test_database_is_not_restarted_with_an_invalid_remote(central, options):
+    assert_refused(central.run("ovn-ctl", "restart_nb_ovsdb", *options.split()), "is not a valid remote")
+    assert "web" in central.must("ovn-nbctl", "ls-list")
+
+
+def test_switch_is_not_restarted_with_an_invalid_remote_of_its_database(host):
+    restarted = host.ctl("restart", "--ovsdb-server-options=--remote=ptcp:6640:localhost")
+    assert_refused(restarted, "ptcp:6640:localhost is not a valid remote")
+    assert "icmp" in host.ofctl("dump-flows br0")
+
+
 def test_second_restart_of_the_switch_waits_for_the_first(host):
     with begin(host, "ovs-ctl", *RESTART) as first:
         read_until(first, "Stopping ovs-vswitchd")
