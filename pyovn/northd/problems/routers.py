@@ -428,7 +428,7 @@ def translation(db: Engine, ref: str) -> Iterator[Fault]:
     holders = db.referrers(LogicalRouter, "nat", ref)
     if facts is None:
         if holders:
-            fact = contradiction(db, ref) or "external_ip and logical_ip are not two addresses of one family"
+            fact = contradiction(db, ref) or "external_ip or logical_ip is invalid, or they differ in IP version"
             yield row_fault(
                 "NAT",
                 name,
