@@ -77,7 +77,12 @@ class Switch:
 
     def run(self, command, lines=()):
         process = self._spawn(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        output, errors = process.communicate("".join(f"{line}\n" for line in lines), PATIENCE_S)
+        try:
+            output, errors = process.communicate("".join(f"{line}\n" for line in lines), PATIENCE_S)
+        except subprocess.TimeoutExpired:
+            _end(process, signal.SIGKILL)
+            log_end = "\n".join(self.log().splitlines()[-20:])
+            pytest.fail(f"{self.kind}: {command} {lines} has not ended. The switch's log ends with:\n{log_end}")
         assert not process.returncode, f"{self.kind}: {command} {lines}: {errors}"
         return output
 
