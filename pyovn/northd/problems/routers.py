@@ -428,7 +428,8 @@ def translation(db: Engine, ref: str) -> Iterator[Fault]:
     holders = db.referrers(LogicalRouter, "nat", ref)
     if facts is None:
         if holders:
-            fact = contradiction(db, ref) or "external_ip or logical_ip is invalid, or they differ in IP version"
+            invalid = "external_ip and logical_ip are not two addresses of one family, or a mask has gaps"
+            fact = contradiction(db, ref) or invalid
             yield row_fault(
                 "NAT",
                 name,
