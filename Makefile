@@ -26,7 +26,7 @@ BUILT := build/compiled-O$(or $(PYOVN_OPT_LEVEL),2)$(if $(findstring sanitize,$(
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-arm64 test-clients test-clouds soak test-previous test-previous-quick test-dist dist bundle tools-file unpack-bundle deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
+.PHONY: help demo quick test coverage lock test-oldest test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-arm64 test-clients test-clouds soak test-previous test-dist dist bundle tools-file unpack-bundle deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -35,7 +35,7 @@ INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
 demo:  ## Install pyovn into .venv, and show a simulated network
 	@if [ ! -e $(VENV)/.installed ] && $(PYTHON) -m pip --version >/dev/null 2>&1; then \
 	    { [ -e $(BIN)/python ] || $(PYTHON) -m venv --without-pip $(VENV); $(INSTALL_PACKAGE); } & \
-	    PIP_ROOT_USER_ACTION=ignore $(PYTHON) -m pip install -q --disable-pip-version-check --upgrade --target build/demo 'msgspec>=0.19,<1' && \
+	    PIP_ROOT_USER_ACTION=ignore $(PYTHON) -m pip install -q --disable-pip-version-check --upgrade --target build/demo 'msgspec>=0.20,<1' && \
 	    PYTHONPATH=build/demo $(PYTHON) -m pyovn.programs.pyovn demo; status=$$?; wait $$! && exit $$status; \
 	else $(INSTALL_PACKAGE) && $(BIN)/pyovn demo; fi
 	@echo 'The programs are in $(BIN); `. $(BIN)/activate` puts them on your PATH.'
@@ -53,6 +53,10 @@ test: $(VENV)/.developing system  ## Run the short tests; TESTS=PATH selects som
 # `make test` and the test for growth on another Python, in a copy of the checkout: `make test-python-3.12`.
 test-python-%:  ## Run them on another Python, such as 3.12
 	sh tests/other_python.sh $*
+
+# The same with the oldest version of each library that pyproject.toml allows.
+test-oldest:  ## Run them with the oldest libraries
+	sh tests/other_python.sh 3.11 oldest
 
 # The lines and branches that the tests of `make test` run in pytest's processes; daemons that they start are not measured.
 coverage: $(VENV)/.developing system  ## Run them with a report of coverage
@@ -151,17 +155,13 @@ soak: $(VENV)/.developing system  ## Run a cloud under faults for an hour, as ro
 	sh tests/clouds/soak/install.sh $(PREVIOUS)
 	PYTHONDONTWRITEBYTECODE= tests/clouds/enter.sh $(BIN)/python -m tests.clouds.soak --previous $(VENV)/release-$(PREVIOUS) $(SOAK)
 
-# The previous release's commands and stored data, with both releases, and the earlier releases' own tests.
+# The previous release's commands and stored data, with both releases.
 # PYTEST_ADDOPTS='-k doctor' chooses some.
 test-previous: $(VENV)/.developing system  ## Compare with the previous release, as root
 	sh tests/clouds/soak/install.sh $(PREVIOUS)
 	PYOVN_PREVIOUS=$(PREVIOUS) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest tests/previous
 	PYOVN_EARLIER=$(CURDIR)/$(VENV)/release-$(PREVIOUS)/bin PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest \
 	    tests/integration/test_gateway_upgrade.py tests/integration/test_gateway_uplinks.py -k earlier_release
-
-# The part of test-previous that CI runs. It needs git's history, but not root.
-test-previous-quick: $(VENV)/.developing  ## Run some of the earlier releases' own tests on this code
-	$(PYTEST) --dist load tests/previous/test_released_tests.py::test_sample_for_ci
 
 # The Debian package, in dist/. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
 deb:  ## Build the Debian package

@@ -96,6 +96,7 @@ PROGRAMS = {
 }
 
 COMPLETED = (
+    "pyovn",
     "ovn-nbctl",
     "ovn-sbctl",
     "ovn-ic-nbctl",
@@ -211,7 +212,11 @@ def extensions() -> list[Extension]:
 
 
 setup(
-    install_requires=SETTINGS["dependencies"] + (SETTINGS["compiled-dependencies"] if WANTED else []),
+    install_requires=[
+        *SETTINGS["dependencies"],
+        *SETTINGS["host-dependencies"],
+        *(SETTINGS["compiled-dependencies"] if WANTED else []),
+    ],
     ext_modules=extensions(),
     setup_requires=[COMPILER] if WANTED and "egg_info" in sys.argv else [],
     options={"build_ext": {"parallel": len(COMPILED)}},

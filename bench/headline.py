@@ -226,6 +226,17 @@ TABLES = {
             "pause|wall": "Longest delay during compaction (ms)",
         },
     ),
+    "commits": Table(
+        "commits.py",
+        ("", "--seconds 0.2"),
+        "{column}|{row}",
+        {"ours": "pyovn", "durable": "Upstream, with `durable`", "reference": "Upstream, not synced"},
+        {
+            "latency, ms": "Latency of a commit (ms)",
+            "commits a second, 1 client": "Commits a second, with one client",
+            "commits a second, 16 clients": "Commits a second, with 16 clients",
+        },
+    ),
 }
 IN_README = (
     ("Throughput of one TCP stream on one host, on eBPF (Gbit/s)", "one-host", "tcp", "Linux routing"),

@@ -6,8 +6,8 @@ needs root.
 The network has two hosts with real daemons and BFD between them, a router whose gateway is the first host, security
 groups, and an external machine. Everything runs in network namespaces that are removed when this program exits. For
 each overload, the program prints the share of the quiet VM's requests that were answered within 100 ms, the number of
-BFD state changes, and the time that `ovn-nbctl --wait=hv sync` takes meanwhile. The conntrack table is made large
-enough for the flood.
+BFD state changes, and the time that `ovn-nbctl --wait=hv sync` takes meanwhile. Halfway through, it adds a drop rule,
+and prints for how long traffic still passes. The conntrack table is made large enough for the flood.
 
 `--only conntrack` prints the CPU time of ovs-vswitchd's longest event loop iteration while it counts, lists and flushes
 1,000,000 connections. If `PYOVN_REFERENCE` names the directory of upstream's programs, they are measured too, with
@@ -57,6 +57,10 @@ SERVERS = 0x64400000
 REJECTED = 9
 LOGGED = 514
 CLOSED = 81
+FORBIDDEN = 7000
+SILENCE_S = 1.0
+PATIENCE_S = 60.0
+DROP_RULE = f"sg to-lport 1004 'outport == @sg && udp.dst == {FORBIDDEN}'"
 
 SETUP = r"""
 underlay
@@ -90,6 +94,7 @@ nb -- --id=@d create DNS records:db=10.0.0.13 -- set Logical_Switch net dns_reco
 nb pg-add sg vm11 vm12 vm13 vm14
 nb acl-add sg from-lport 1002 'inport == @sg && ip4' allow-related -- acl-add sg to-lport 1001 'outport == @sg && ip' drop
 nb acl-add sg to-lport 1002 'outport == @sg && tcp.dst == 80' allow-related
+nb acl-add sg to-lport 1002 'outport == @sg && udp.dst == 7000' allow-related
 nb acl-add sg to-lport 1003 'outport == @sg && udp.dst == 9' reject
 nb --log acl-add sg to-lport 1003 'outport == @sg && udp.dst == 514' drop
 settle vm11 vm12 vm13 vm14 vm15
@@ -157,6 +162,12 @@ def new_mac(number: int) -> bytes:
     return udp((b"\x02\x01" + number.to_bytes(4), mac(NEIGHBOR)), NET + BRIDGE, NET + NEIGHBOR, (40000, CLOSED))
 
 
+def new_neighbor(number: int) -> bytes:
+    """An ARP reply to the router, for the n-th of a sequence of new addresses."""
+    reply = struct.pack(">HHBBH6sI6sI", 1, IPV4, 6, 4, 2, mac(BRIDGE), stranger(number), ROUTER, NET + 1)
+    return ethernet(ROUTER, mac(BRIDGE), ARP, reply)
+
+
 OVERLOADS: dict[str, tuple[str, Callable[[int], bytes] | None]] = {
     "none": ("", None),
     "scan": (f"vm{NOISY}", scan),
@@ -166,6 +177,7 @@ OVERLOADS: dict[str, tuple[str, Callable[[int], bytes] | None]] = {
     "log": (f"vm{NOISY}", partial(to_vm, NOISY, LOGGED)),
     "dhcp-dns": (f"vm{NOISY}", dhcp_or_dns),
     "macs": (f"vm{BRIDGE}", new_mac),
+    "neighbors": (f"vm{BRIDGE}", new_neighbor),
     "broadcasts": (f"vm{NOISY}", lambda number: arp_request(NOISY, stranger(number))),
 }
 """For each overload, the sending machine and a function that builds its n-th frame."""
@@ -279,6 +291,36 @@ def accept(listener: socket.socket, going: Going) -> None:
             listener.accept()[0].close()
 
 
+def last_arrival(sender: socket.socket, receiver: socket.socket, going: Going) -> float | None:
+    """Send datagrams until `going` is false and they have stopped arriving. Returns the time of the last one."""
+    receiver.settimeout(INTERVAL_S)
+    give_up_at = time.monotonic() + PATIENCE_S
+    last = None
+    while time.monotonic() < give_up_at and (going() or (last and time.monotonic() < last + SILENCE_S)):
+        sender.sendto(b"?", (f"10.0.0.{NEIGHBOR}", FORBIDDEN))
+        with suppress(TimeoutError):
+            receiver.recv(100)
+            last = time.monotonic()
+            time.sleep(INTERVAL_S)
+    return last
+
+
+def drop_rule_delay(net: Network, after_s: float) -> str:
+    """For how long the quiet VM's datagrams still pass after the northbound database has a rule against them."""
+    with inside(net.namespace(f"vm{QUIET}")):
+        sender = socket.socket(type=socket.SOCK_DGRAM)
+    with inside(net.namespace(f"vm{NEIGHBOR}")):
+        receiver = socket.socket(type=socket.SOCK_DGRAM)
+    with sender, receiver:
+        receiver.bind(("", FORBIDDEN))
+        with working(partial(last_arrival, sender, receiver)) as (watcher,):
+            time.sleep(after_s)
+            net.run(f"nb acl-add {DROP_RULE} drop")
+            added_at = time.monotonic()
+            last = watcher.stop()
+    return "no traffic" if last is None else f"{max(0.0, last - added_at):.2f} s"
+
+
 def flaps(net: Network) -> int:
     """How often the state of BFD has changed, on both hosts."""
     return sum(map(int, re.findall(r"flap_count=(\d+)", net.run("bfd"))))
@@ -299,13 +341,14 @@ def measure(net: Network, name: str, options: argparse.Namespace) -> list[str]:
             began = time.monotonic()
             has_synced = not net.run(f"nb --wait=hv --timeout={max(1, int(options.seconds))} sync || echo late")
             sync_s = time.monotonic() - began
-            time.sleep(max(0.0, options.seconds - sync_s))
+            delay = drop_rule_delay(net, max(WARM_UP_S, options.seconds / 2 - sync_s))
+            time.sleep(max(0.0, began + options.seconds - time.monotonic()))
             answered = [each.stop() for each in probes]
         rate = sender.stop()
     shares = (f"{100 * sum(each) / len(each):.1f} %" for each in answered)
-    row = [name, f"{rate:,.0f}", *shares, str(flaps(net) - before), f"{sync_s:.2f} s" if has_synced else "late"]
+    row = [name, f"{rate:,.0f}", *shares, str(flaps(net) - before), f"{sync_s:.2f} s" if has_synced else "late", delay]
     net.run(
-        "nb --wait=hv sync",
+        f"nb --wait=hv acl-del {DROP_RULE}",
         "eventually is_up",
         "on hv1 ovs-appctl dpctl/flush-conntrack",
         f"reaches vm{QUIET} 192.0.2.1",
@@ -376,7 +419,7 @@ def rows(settings: dict[str, str], overloads: list[str], options: argparse.Names
             return
         listeners = [listening(net.namespace(machine), "", 80) for machine in ("out", f"vm{REMOTE}")]
         with working(*(partial(accept, listener) for listener in listeners)):
-            yield ["overload", "packets/s", *PROBES, "BFD flaps", "sync"]
+            yield ["overload", "packets/s", *PROBES, "BFD flaps", "sync", "drop rule"]
             yield from (measure(net, name, options) for name in overloads)
 
 

@@ -155,7 +155,7 @@ def copy_licenses(conda, build):
 
 def table_of(components):
     rows = [Component("NAME", "VERSION", "LICENSE", "ORIGIN"), *components]
-    return "".join(f"{row.name:17} {row.version:10} {row.license:18} {row.origin}\n" for row in rows)
+    return "".join(f"{row.name:17} {row.version:10} {row.license:26} {row.origin}\n" for row in rows)
 
 
 def owned_by_root(member):

@@ -2,7 +2,7 @@
 glibc on this machine's architecture.
 
 The file is a zip archive with `launcher.py` as its main module, the directory `any`, and a directory such as `3.11` for
-each version of Python that msgspec has a wheel for.
+each version of Python that msgspec has a wheel for. Those directories have the extension modules.
 """
 
 from __future__ import annotations
@@ -18,6 +18,8 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 PYTHONS = ("3.11", "3.12", "3.13", "3.14", "3.15")
+WITHOUT_ZSTD = ("3.11", "3.12", "3.13")
+"""The versions of Python that have no module for zstd."""
 MACHINE = platform.machine()
 CONSTRAINTS = HERE.parent / "requirements-dev.txt"
 
@@ -56,6 +58,8 @@ def main(wheel: Path) -> None:
             file.unlink()
         for python in PYTHONS:
             install(root / python, python, "msgspec")
+        for python in WITHOUT_ZSTD:
+            install(root / python, python, "backports.zstd")
         shutil.copy(HERE / "launcher.py", root / "__main__.py")
         (root / "machine").write_text(MACHINE)
         (root / "name").write_text(f"tools-{version}-{digest(root)}")

@@ -1,7 +1,7 @@
 """Fixtures and hooks for all tests.
 
-They make results independent of randomness, machine speed and test order, and fail a test in which a daemon
-unexpectedly skips a row or packet.
+They make results independent of randomness, machine speed, test order and the machine's own OVN, and fail a test in
+which a daemon unexpectedly skips a row or packet.
 """
 
 from __future__ import annotations
@@ -20,9 +20,13 @@ from hypothesis.internal.conjecture import providers
 
 from pyovn.core.failure import forget_logged
 from pyovn.daemons.real.logging import VlogFormatter
-from tests import durations, leftovers, schedule
+from pyovn.ovsdb.storage.sync_rules import OPT_OUT
+from tests import durations, isolation, leftovers, schedule
 from tests.integration.needs import missing
 from tests.integration.traffic import inside
+
+# Show the operands of a failed assertion in support modules too.
+pytest.register_assert_rewrite("tests")
 
 EXPLORES = bool(os.environ.get("PYOVN_EXPLORE"))
 """Whether Hypothesis draws new examples, instead of the same ones in every run."""
@@ -38,14 +42,26 @@ if not EXPLORES:
 
 
 def pytest_configure(config):
+    # The workers of pytest-xdist inherit the isolation.
+    if not hasattr(config, "workerinput"):
+        try:
+            isolation.isolate()
+        except OSError as error:
+            warning = pytest.PytestConfigWarning(f"cannot hide this machine's own OVN from the tests ({error})")
+            config.issue_config_time_warning(warning, stacklevel=2)
     # Keep the order of tests/schedule.py. Otherwise pytest-xdist begins with the files that have the most tests, which
     # are the quickest.
     config.option.loadscopereorder = False
     # With Python's default of 700 new objects, garbage collection takes about a tenth of the tests' time.
     gc.set_threshold(50_000, 4, 4)
-    # A shell's background job ignores SIGINT, and so would the programs that tests interrupt.
+    # The tests' databases need not survive a power failure.
+    os.environ[OPT_OUT] = "1"
+    # A shell's background job ignores SIGINT, and `nohup` ignores SIGHUP. So would the tests' programs.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
+    if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
+        # Unlike SIG_IGN, a handler is not inherited, and this process still outlives its terminal.
+        signal.signal(signal.SIGHUP, lambda number, frame: None)
 
 
 def pytest_ignore_collect(collection_path, config):

@@ -77,6 +77,7 @@ def all_suites(options, commit):
     yield Suite("test-long", ("test-long",), modules)
     for version in options.pythons:
         yield Suite(f"python-{version}", (f"test-python-{version}",), SOURCES)
+    yield Suite("test-oldest", ("test-oldest",), SOURCES)
     yield Suite("test-reference", ("test-reference",), modules, (REFERENCE, "PYOVN_OLDER"), uses_reference=True)
     yield Suite("test-previous", ("test-previous",), modules, (ROOT,))
     yield from kernel_suites(options.kernels, modules)

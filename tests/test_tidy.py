@@ -34,12 +34,11 @@ LAYERS = (
     ("diagnostics.tools.policy", "diagnostics.tools.probe"),
     ("diagnostics.tools.repair",), ("diagnostics.tools.across_zones",), ("diagnostics.tools.problems",),
     ("diagnostics.tools.map", "diagnostics.tools.observe", "diagnostics.tools.doctor", "diagnostics.tools.history"),
-    ("cli", "diagnostics.tools.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"),
-    ("command_io",), ("services",), ("programs",), ("forwards", "manual", "pytest_plugin"),
+    ("cli", "diagnostics.tools.monitoring"), ("commands",), ("daemons", "cli.containers"),
+    ("lab", "vswitch.host"), ("command_io",), ("services",), ("programs",), ("manual", "pytest_plugin"),
 )  # fmt: skip
 """The import layers, lowest first. A package may import itself and the packages of earlier rows, but no other package
-of its own row. A subpackage that is not listed belongs to its parent. The one exception: `pyovn.forward` and
-`forwards/modules.py` import moved modules from any row.
+of its own row. A subpackage that is not listed belongs to its parent.
 """
 PART_OF = {
     "vswitch.datapath.ebpf": "vswitch.host",
@@ -195,7 +194,7 @@ def check_imports(path: Path, tree: ast.Module) -> Iterator[str]:
             continue
         if module.split(".")[0] in RUNTIME_ONLY and not is_within(name_of(path), ON_THE_SYSTEM):
             yield f"imports {module}, which only the directories in ON_THE_SYSTEM may import"
-        is_machine = here != "programs" and not is_within(name_of(path), (*AROUND_THE_MACHINES, "forwards/"))
+        is_machine = here != "programs" and not is_within(name_of(path), AROUND_THE_MACHINES)
         if is_machine and is_within(f"{module.replace('.', '/')}/", AROUND_THE_MACHINES):
             yield f"imports {module}, which uses the operating system"
         there = package_of(module)
@@ -302,6 +301,19 @@ def test_import_before_the_packages_are_reached_is_detected() -> None:
     assert list(check_early_imports(ast.parse(source)))
 
 
+def check_shared_test_code(tree: ast.Module) -> Iterator[str]:
+    for name in imports(tree):
+        if re.match(r"tests\.(\w+\.)*test_", name):
+            yield f"imports {name}; move shared code from the test module to a support module"
+
+
+@pytest.mark.parametrize(
+    "line", ["from tests.lab.test_nat import serve", "from tests.lab import test_nat", "import tests.test_bench"]
+)
+def test_import_of_a_test_module_is_detected(line: str) -> None:
+    assert list(check_shared_test_code(ast.parse(line)))
+
+
 def check_name(path: Path) -> Iterator[str]:
     if path.stem in VAGUE_NAMES:
         yield "its name does not say what it is for"
@@ -343,6 +355,7 @@ def faults(path: Path) -> Iterator[str]:
     tree = parsed(path)
     text = path.read_text()
     yield from check_parameters(tree)
+    yield from check_shared_test_code(tree)
     if path.is_relative_to(ROOT / "pyovn"):
         yield from (*check_imports(path, tree), *check_words(tree), *check_prose(text), *check_name(path))
         yield from check_conditions(tree)
@@ -373,3 +386,16 @@ def test_python_files_named_in_the_manual_and_in_package_docstrings_exist() -> N
         for name in re.findall(r"(?:`|^    )([\w/]+\.py)\b", text, re.MULTILINE)
     )
     assert not [f"{name_of(path)}: {name}" for path, name in named if f"/{name}\n" not in files and name.islower()]
+
+
+def test_only_one_module_reads_the_options_that_name_the_databases() -> None:
+    front_end = ("commands/", "programs/", "lab/ovn_tools/node_host.py")
+    readers = {
+        name_of(path)
+        for path in SOURCES
+        if is_within(name_of(path), front_end) and "pyovn.commands" in path.read_text()
+        for node in ast.walk(parsed(path))
+        if isinstance(node, ast.Constant) and node.value in ("nb", "sb", "--nb", "--sb")
+    }
+    # The other module looks for `sb` in the name of a file.
+    assert readers == {"pyovn/commands/databases.py", "pyovn/commands/why/history_log.py"}

@@ -1,4 +1,4 @@
-"""Measures the work of a call in executed lines, which unlike time does not depend on the machine's load."""
+"""Measures the work of a call in lines or function calls, which unlike time do not depend on the machine's load."""
 
 import sys
 
@@ -19,3 +19,14 @@ def lines_run(call):
     finally:
         sys.settrace(before)
     return count
+
+
+def calls_of(work):
+    """Run `work` and count its function calls, including calls of built-in functions."""
+    events = []
+    sys.setprofile(lambda frame, event, argument: events.append(event))
+    try:
+        work()
+    finally:
+        sys.setprofile(None)
+    return events.count("call") + events.count("c_call")

@@ -24,8 +24,6 @@ jobs:
       - run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make python3 python3-venv
       - uses: actions/checkout@v4
         with:
-          # `make test-previous-quick` takes the tests of earlier releases from the history.
-          fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
       - run: .ci/run

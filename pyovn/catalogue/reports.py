@@ -4,12 +4,10 @@ Each key has one line for each fault. A later release may add keys, but must kee
 of a cloud are upgraded at different times.
 
 A compromised host can write anything here. So the reader builds each fix from a validated fact (`host_facts.py`).
-The commands in `ovn-remedies` are written for the tools of 26.3.11 and earlier, and are never read.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from itertools import chain, repeat
 from typing import NamedTuple
@@ -18,18 +16,13 @@ from zlib import crc32
 import msgspec
 
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import blanks_of, line_of
-from pyovn.catalogue.host_facts import HostFact, fix_for, is_expected
+from pyovn.catalogue.host_facts import HostFact, MissingIpsecFiles, StoppedIpsecMonitor, fix_for, is_expected
 from pyovn.catalogue.kinds import Kind
 from pyovn.schemas.sb_settings import ChassisReports
 
-KEYS = (
-    ChassisReports.ovn_problems,
-    ChassisReports.ovn_remedies,
-    ChassisReports.ovn_subjects,
-    ChassisReports.ovn_blanks,
-    ChassisReports.ovn_facts,
-)
+KEYS = (ChassisReports.ovn_problems, ChassisReports.ovn_subjects, ChassisReports.ovn_facts)
+RETIRED_KEYS = (ChassisReports.ovn_remedies, ChassisReports.ovn_blanks)
+"""26.3.12 wrote these. A host removes them when it is upgraded."""
 _SUBJECTS = {
     "port": Kind.UNCLAIMED_PORT,
     "uplink": Kind.BRIDGE_MAPPING,
@@ -37,28 +30,21 @@ _SUBJECTS = {
     "gateway": Kind.YIELDING_GATEWAY,
 }
 """The kind of fault for each prefix of a subject. All other faults have the subject `host`."""
-_BEFORE_26_3_8 = {"port": r"\blport ([^, ]+)", "network": r"not found for network '(.*)'$"}
-"""Earlier releases publish no subjects. Their messages, which cannot change any more, have them at these places."""
 
 
 class Report(NamedTuple):
     """The lines of one fault, in the order of `KEYS`."""
 
     sentence: str
-    remedy: str
     subject: str
-    blanks: str
     fact: str
 
 
 def report_of(fault: Fault, fact: HostFact) -> Report:
-    fix = fix_for(fact)
-    line = line_of(fix)
     sentence = _one_line(fault.sentence)
     prefix = next((prefix for prefix, kind in _SUBJECTS.items() if kind is fault.kind), "")
     subject = _one_line(f"{prefix}:{fault.port or fault.network}") if prefix else "host"
-    blanks = " ".join([_checksum(line), *blanks_of([fix])])
-    return Report(sentence, line, subject, blanks, f"{_checksum(sentence)} {msgspec.json.encode(fact).decode()}")
+    return Report(sentence, subject, f"{_checksum(sentence)} {msgspec.json.encode(fact).decode()}")
 
 
 def _one_line(text: str) -> str:
@@ -79,7 +65,7 @@ def decode(external_ids: Mapping[str, str]) -> list[Fault]:
     subjects = ChassisReports.ovn_subjects(external_ids).splitlines()
     facts = ChassisReports.ovn_facts(external_ids).split("\n")
     if len(subjects) != len(sentences):
-        subjects = list(map(_earlier_subject, sentences))
+        subjects = ["host"] * len(sentences)
     return list(map(_fault, sentences, subjects, chain(facts, repeat(""))))
 
 
@@ -90,6 +76,14 @@ def unbound_ports(external_ids: Mapping[str, str]) -> dict[str, list[Fault]]:
         if fault.kind is Kind.UNCLAIMED_PORT:
             found.setdefault(fault.port, []).append(fault)
     return found
+
+
+def encryption_faults(external_ids: Mapping[str, str]) -> list[Fault]:
+    """The reasons why a host may be unable to encrypt its tunnels."""
+    sentences = ChassisReports.ovn_problems(external_ids).splitlines()
+    facts = map(_fact, ChassisReports.ovn_facts(external_ids).split("\n"), sentences)
+    found = zip(decode(external_ids), facts)
+    return [fault for fault, fact in found if isinstance(fact, MissingIpsecFiles | StoppedIpsecMonitor)]
 
 
 def _fault(sentence: str, subject: str, fact_line: str) -> Fault:
@@ -112,10 +106,3 @@ def _fact(line: str, sentence: str) -> HostFact | None:
     except (msgspec.DecodeError, UnicodeError, RecursionError):
         return None
     return fact
-
-
-def _earlier_subject(text: str) -> str:
-    for kind, pattern in _BEFORE_26_3_8.items():
-        if found := re.search(pattern, text):
-            return f"{kind}:{found[1]}"
-    return "host"

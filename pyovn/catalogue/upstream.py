@@ -27,6 +27,12 @@ class Difference(Enum):
     ONLY_TAG = NORTHD, "26.03 erases a VLAN that has no tag_request"
     COMMA = NORTHD, "ignores the addresses after a comma"
     FUNCTION_GROUP = NORTHD, "ignores a drop or reject ACL that names a network function group"
+    INVALID_ENTRY = CONTROLLER, "ignores an invalid entry of port_security, which can turn port security off"
+    FORGED_HEALTH_CHECK = (
+        NORTHD,
+        "lets a machine pass ACLs with the MAC address of the health checks",
+        ("ls_in_l2_lkup", 109),
+    )
     VIP_ON_SNAT = NORTHD, "loses the replies to outgoing connections if the SNAT address is also a VIP without a port"
     OWN_ADDRESS = (
         NORTHD,

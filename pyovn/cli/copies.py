@@ -9,7 +9,6 @@ from collections.abc import Callable, Sequence
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
-from pyovn import forward
 from pyovn.cli.client import CommandError, ServerError
 from pyovn.cli.selections import select
 from pyovn.diagnostics.model.database.scratch import scratch
@@ -114,7 +113,3 @@ def compiler_beside(northbound: Client, southbound: Client) -> Northd:
     compiler.tick(0.0)
     compiler.compile()
     return compiler
-
-
-_SCRATCH = "pyovn.diagnostics.model.database.scratch"
-forward(__name__, **{name: f"{_SCRATCH}:{name}" for name in ("copy_of", "rows_of", "rows_without_flows", "unchecked")})

@@ -100,15 +100,6 @@ class WrongOption(OptionError):
         return f"invalid option -- '{self.name}'" if getopt and not self.given else f"unrecognized option '{given}'"
 
 
-def require_one_pair(given: Sequence[str]) -> None:
-    """Raise `OptionError` if the names of the given options have `nb` or `sb` twice."""
-    for name in ("nb", "sb"):
-        if given.count(name) > 1:
-            raise OptionError(
-                f"--{name} is given more than once; this command examines only one node or availability zone"
-            )
-
-
 def getopt(
     known: Known, short: Mapping[str, str], arguments: Sequence[str], *, stop_at_operand: bool = False
 ) -> tuple[list[tuple[str, str]], list[str]]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.cli.getopt import getopt, require_one_pair
+from pyovn.cli.getopt import getopt
 from pyovn.core.value import Value
 
 TYPE_CHECKING = False
@@ -119,6 +119,13 @@ CLIENT_TLS = tuple(option for option in TLS if option.name != "peer-ca-cert")
 """The logging and TLS options of tools that only connect to servers."""
 
 
+def shown(option: Option) -> str:
+    """An option as it is typed on the command line."""
+    argument = {"no": "", "required": f"={option.metavar}", "optional": f"[={option.metavar}]"}[option.argument]
+    short = f"-{option.short}, " if option.short else ""
+    return f"{short}--{option.name}{argument}"
+
+
 def listing(known: Sequence[Option]) -> str:
     """The output of `--option`, for tab completion: one line for each form of each option."""
     suffixes = {"no": ("", " "), "required": ("=ARG", " ARG"), "optional": ("=[ARG]", " [ARG]")}
@@ -139,14 +146,13 @@ def options_in_order(
     return getopt(takes, {option.short: option.name for option in known}, arguments, stop_at_operand=stop_at_operand)
 
 
-def parse_options(
-    arguments: Sequence[str], known: Sequence[Option], *, stop_at_operand: bool = False, zones: bool = False
-) -> Options:
-    """Parse a command line without the program's name; options and operands can be mixed unless `stop_at_operand`. Only
-    with `zones` may `--nb` and `--sb` be repeated.
-    """
-    given, operands = options_in_order(arguments, known, stop_at_operand=stop_at_operand)
-    require_one_pair([] if zones else [name for name, _ in given])
+def parse_options(arguments: Sequence[str], known: Sequence[Option], *, stop_at_operand: bool = False) -> Options:
+    """Parse a command line without the program's name. Options may follow operands, unless `stop_at_operand`."""
+    return options_of(*options_in_order(arguments, known, stop_at_operand=stop_at_operand))
+
+
+def options_of(given: Sequence[tuple[str, str]], operands: Sequence[str]) -> Options:
+    """Collect the result of `options_in_order`."""
     return Options(
         {name: tuple(value for other, value in given if other == name) for name, _ in given}, tuple(operands)
     )

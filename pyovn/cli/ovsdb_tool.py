@@ -13,7 +13,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, TextIO
 
-from pyovn import forward
 from pyovn.cli.options import LOGGING, Option
 from pyovn.cli.ovsdb_log import cluster_log_lines, log_lines
 from pyovn.ovsdb.data.atom import IDENTIFIER, UUID, syntax_error
@@ -510,6 +509,3 @@ OPTIONS = (
     Option("option", short="o"),
     Option("version", short="V"),
 )
-
-
-forward(__name__, main="pyovn.programs.ovsdb_tool:main")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from pyovn import forward
 from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable
 from pyovn.cli.ctl.grammar import MAX_TIMEOUT_S
 from pyovn.cli.options import CLIENT_LOGGING, CLIENT_TLS, COMMON, DAEMON, Option, Options, parse_options
@@ -153,7 +152,7 @@ def answer(
     open_switch: OpenSwitch | None,
 ) -> str:
     """The output for a request."""
-    from pyovn.cli.why.servers import fetch_through
+    from pyovn.cli.served_database import fetch_through
     from pyovn.core.printable import printable
     from pyovn.core.value import replace
     from pyovn.diagnostics.engine.trace.network import Network
@@ -234,6 +233,3 @@ def run(
     except TimedOut:
         return 142
     return 1
-
-
-forward(__name__, main="pyovn.forwards.commands:trace")

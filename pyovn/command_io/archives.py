@@ -12,6 +12,7 @@ import lzma
 import os
 import re
 import stat
+import sys
 import tarfile
 import tempfile
 import zipfile
@@ -21,11 +22,14 @@ from functools import partial
 from typing import IO, Any, NamedTuple, cast
 
 from pyovn.command_io.xz import MAGIC as _XZ
-from pyovn.command_io.xz import XzStream
-from pyovn.command_io.zstd import MAGICS as _ZSTD
-from pyovn.command_io.zstd import Stream, can_read_zstd, open_zstd
+from pyovn.command_io.xz import Stream, XzStream
 from pyovn.core.listing import counted, some_of
 from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
+
+if sys.version_info >= (3, 14):
+    from compression import zstd
+else:
+    from backports import zstd
 
 HEAD = 1024
 CHUNK = 1 << 20
@@ -35,7 +39,13 @@ MAX_GAP = 4 << 20
 """The limit for the headers and the padding between two members of a tar file, which are slow to skip."""
 MAX_ZIP_DIRECTORY = 128 << 20
 """The limit for a zip file's list of members, which is read into memory."""
-_COMPRESSIONS: dict[bytes, Callable[[Any], Any]] = {b"\x1f\x8b": gzip.open, _XZ: XzStream, b"BZh": bz2.open}
+_COMPRESSIONS: dict[bytes, Callable[[Any], Any]] = {
+    b"\x1f\x8b": gzip.open,
+    _XZ: XzStream,
+    b"BZh": bz2.open,
+    b"\x28\xb5\x2f\xfd": zstd.open,
+    b"\x50\x2a\x4d\x18": zstd.open,  # The skippable frame with which `pzstd` begins.
+}
 _ZIP = b"PK\x03\x04"
 _SCHEMA = re.compile(rb'"name" *: *"(OVN_(?:North|South)bound)"')
 _DATABASE_FILE = re.compile(r"(ovn[ns]b_db\.(db|db\.tailed|\d+\.backup)|_[ns]bdb)(\.gz|\.zst)?$")
@@ -50,6 +60,7 @@ _DAMAGE = (
     OverflowError,
     zlib.error,
     lzma.LZMAError,
+    zstd.ZstdError,
     tarfile.TarError,
     zipfile.BadZipFile,
 )
@@ -93,7 +104,7 @@ def is_bundle(name: str) -> bool:
                 return _is_tar(gzip.open(file).read(HEAD))
     except _DAMAGE:
         return False
-    return _is_tar(head) or head.startswith((_ZIP, *_ZSTD, *_COMPRESSIONS))
+    return _is_tar(head) or head.startswith((_ZIP, *_COMPRESSIONS))
 
 
 def _split(name: str) -> tuple[str, str]:
@@ -270,8 +281,6 @@ class Search:
                 self._zip(name, stream, whole, depth)
             elif decompressed := next((each for magic, each in _COMPRESSIONS.items() if head.startswith(magic)), None):
                 self._examine(name, _Rest(b"", decompressed(whole), self._count_bytes), depth + 1)
-            elif head.startswith(_ZSTD):
-                self._zstd(name, whole, depth)
             else:
                 self._other(name, head)
         except _DAMAGE as error:
@@ -284,13 +293,6 @@ class Search:
             self.notes.append(
                 f"{name} {'lacks its beginning, as in a sosreport without --all-logs' if head else 'is empty'}"
             )
-
-    def _zstd(self, name: str, stream: Stream, depth: int) -> None:
-        if can_read_zstd():
-            with open_zstd(stream) as decompressed:
-                self._examine(name, _Rest(b"", decompressed, self._count_bytes), depth + 1)
-        elif self._may_have_database(name):
-            self.notes.append(f"{name} is compressed with zstd: install the program zstd, or use Python 3.14")
 
     def _tar(self, name: str, stream: Stream, depth: int) -> None:
         position = end = 0

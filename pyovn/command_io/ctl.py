@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-import codecs
 import gc
 import sys
 
 from pyovn.cli.client import CommandError
 from pyovn.command_io.ending import end
 from pyovn.command_io.environment import SOCKET, environment, file_kind
+from pyovn.core.file_text import text_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import NoReturn
 
-    from pyovn.cli.client import Client, Connect, Switch, Target
+    from pyovn.cli.client import Client, Switch, Target
     from pyovn.cli.ctl.program import Program
 
 
@@ -46,14 +46,11 @@ def _read(target: Target) -> Client:
 
     reach_packages()
     from pyovn.cli.copies import ReadOnlyClient
-    from pyovn.command_io.database_copy import CopyError, read_for_queries
+    from pyovn.command_io.database_copy import read_for_queries
     from pyovn.command_io.southbound_file import SouthboundFile
     from pyovn.schemas import nb, sb
 
-    try:
-        store = read_for_queries(nb if target.database == nb.SCHEMA else sb, target.remotes)
-    except CopyError as error:
-        raise CommandError(str(error)) from None
+    store = read_for_queries(nb if target.database == nb.SCHEMA else sb, target.remotes)
     return ReadOnlyClient(
         store.database, target.remotes, store.add_flows if isinstance(store, SouthboundFile) else None
     )
@@ -93,7 +90,7 @@ def read_file(name: str) -> str:
         raise CommandError(f"{name}: {error.strerror}") from None
     if len(data) > MAX_FILE_BYTES:
         raise CommandError(f"{name} is larger than {MAX_FILE_BYTES >> 20} MiB")
-    return data.decode("utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8", "replace")
+    return text_of(data)
 
 
 def run_as_process(program: Program) -> NoReturn:
@@ -113,7 +110,7 @@ def run_as_process(program: Program) -> NoReturn:
     end(run_here(program, words, env))
 
 
-def run_here(program: Program, words: list[str], env: Mapping[str, str], connect: Connect = connect) -> int:
+def run_here(program: Program, words: list[str], env: Mapping[str, str]) -> int:
     """Run a ctl program with the streams, sockets and files of this process; returns the exit status."""
     from pyovn.cli.ctl.session import run
 

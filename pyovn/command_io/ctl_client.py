@@ -177,7 +177,7 @@ def first_contact(target: Target, remote: str, secure: Secure | None, patience_s
 
     That is None for the only remote, which is checked only with `target.must_be_current`.
     """
-    connection = connect(remote, secure=secure, timeout_s=patience_s)
+    connection = connect(remote, secure=secure, timeout_s=patience_s or target.silence_s or None)
     try:
         problem = unsuitable(connection, target, patience_s) if patience_s or target.must_be_current else ""
     except TimeoutError:

@@ -1,24 +1,18 @@
-"""Copies of databases for programs that only read: from a file, or from a server."""
+"""Reads the databases in files, for programs that do not change them."""
 
 from __future__ import annotations
 
-import os
 import sys
-from collections.abc import Mapping
 from types import ModuleType
 
-from pyovn.cli.client import advice_for
 from pyovn.command_io.file_records import CopyError as CopyError
 from pyovn.command_io.file_records import FileRecords, as_copy_error
 from pyovn.command_io.southbound_file import FileFlows, SouthboundFile
-from pyovn.core.paths import ovs_paths
-from pyovn.daemons.link import Link, remotes_of
 from pyovn.diagnostics.model.database.versions import origin_of, recorded, root_of
 from pyovn.ovsdb.bulk import gc_paused
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import EVERYTHING, Interest
 from pyovn.ovsdb.client.local import Local
-from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.foreign import RECORD, Misfit, fill_unchecked, rows_in_database
 from pyovn.ovsdb.row import Table, schema_of, tables_for, tables_of
@@ -26,20 +20,8 @@ from pyovn.ovsdb.storage.cluster_file import database_in
 from pyovn.ovsdb.storage.database_file import database_of
 from pyovn.ovsdb.storage.deferred import DeferredRows, database_without
 from pyovn.ovsdb.storage.log import Contents
-from pyovn.ovsdb.store import Store
-from pyovn.runtime.io.loop import Loop
-from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.storage import disk_world, new_uuid
-from pyovn.runtime.io.tls import Tls
 from pyovn.schemas import classes_for, nb, sb
-
-SCHEMES = ("unix:", "tcp:", "ssl:")
-PATIENCE_S = 30.0
-
-
-def is_remote(where: str) -> bool:
-    """Whether `where` is a list of remotes rather than a file name."""
-    return where.startswith(SCHEMES)
 
 
 def read_database(module: ModuleType, path: str) -> Local:
@@ -129,28 +111,6 @@ def _require_name(database: Database, name: str, path: str) -> None:
         raise CopyError(f"{path} is a database {database.schema.name}; {name} is needed here")
 
 
-def fetch(module: ModuleType, where: str, tables: Mapping[type[Table], Interest] | None, tls: Tls) -> Store:
-    """A copy of these tables (None: all) from a file or from the first server that answers; `CopyError` if there is
-    none.
-    """
-    if not is_remote(where):
-        store = read_database(module, where)
-        needs_flows = tables is None or sb.LogicalFlow in tables
-        return store if needs_flows else Local(store.database)
-    loop = Loop()
-    replica = Replica(module, remotes_of(where, new_uuid()), tables=tables)
-    link = Link(Network(loop, ovs_paths(os.environ).rundir, tls), replica)
-    loop.add(link)
-    loop.run(
-        lambda: replica.synced or bool(replica.refusal) or replica.reconnect.failures >= len(replica.reconnect.remotes),
-        PATIENCE_S,
-    )
-    link.close()
-    if not replica.synced:
-        raise CopyError(replica.refusal or f"{where}: no connection to the database {replica.name}{advice_for(where)}")
-    return replica
-
-
 def only(*tables: type[Table]) -> dict[type[Table], Interest]:
-    """The `tables` argument of `Replica` or `fetch` that selects all rows and columns of these tables."""
+    """The `tables` argument of `Replica` that selects all rows and columns of these tables."""
     return dict.fromkeys(tables, EVERYTHING)

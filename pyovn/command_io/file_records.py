@@ -13,6 +13,7 @@ from typing import Any
 
 import msgspec
 
+from pyovn.cli.client import CommandError
 from pyovn.core.listing import counted
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.row import tables_for
@@ -42,8 +43,8 @@ message gives.
 """
 
 
-class CopyError(Exception):
-    """A database cannot be read from its file or server; the text gives the reason."""
+class CopyError(CommandError):
+    """A database cannot be read from its file; the text gives the reason."""
 
 
 @contextmanager

@@ -6,6 +6,10 @@ import os
 
 from pyovn.core.lab_files import HOSTS, PID_FILE, PROMPT_SOCKET
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
 
 def is_directed_to_lab() -> bool:
     return bool(lab_directory())
@@ -17,7 +21,7 @@ def lab_directory() -> str:
     return (directory or ".") if hosts == HOSTS and os.path.exists(os.path.join(directory, PID_FILE)) else ""
 
 
-def refusal_in_lab(words: list[str]) -> str:
+def refusal_in_lab(words: Sequence[str]) -> str:
     """The message for a command `pyovn WORDS` that has to examine its host."""
     from shlex import join, quote
     from urllib.parse import unquote
@@ -31,4 +35,4 @@ def refusal_in_lab(words: list[str]) -> str:
         command = f"pyovn lab --at={quote(directory)} -c {quote(line_for_host)}"
     else:
         command = f"call sh({name!r}, {line!r}) of the network that your Python program serves"
-    return f"pyovn {words[0]}: this shell is directed to a simulated host, so ask there: {command}\n"
+    return f"this shell is directed to a simulated host, so ask there: {command}"

@@ -20,4 +20,4 @@ class LabSystem(LocalSystem):
     def _refuse(self, *arguments: object, **keywords: object) -> NoReturn:
         raise CannotCheck("the host is simulated, so only its daemons can be asked")
 
-    command_line = run = run_together = read = certificate_end = capture = moved_mtu = other_end = _refuse
+    command_line = run = run_together = read = certificate_end = common_name = capture = moved_mtu = other_end = _refuse

@@ -14,10 +14,11 @@ from contextlib import closing
 from functools import cached_property, partial
 from ipaddress import ip_address
 from queue import Empty, SimpleQueue
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
-from pyovn.cli.why.servers import ServedDatabase
+from pyovn.cli.options import options_of
+from pyovn.cli.served_database import ServedDatabase
 from pyovn.command_io import blocking, ctl
 from pyovn.command_io.appctl import AppctlError, socket_of
 from pyovn.core.paths import paths_of
@@ -32,7 +33,6 @@ from pyovn.diagnostics.tools.doctor.system import (
     NoAnswer,
     OutOfTime,
     Refused,
-    UnreadableFile,
     UnusableTlsFiles,
 )
 from pyovn.runtime.process.pidfile import holder_of
@@ -131,8 +131,6 @@ class LocalSystem:
 
         One attempt starts at each cluster member in parallel, so that a hung member does not use up the time-out.
         """
-        if ctl.is_database_file(name, remote):
-            return _fetch_from_file(name, remote)
         if tls:
             _load_tls_files(tls)
         members = remote.split(",")
@@ -204,6 +202,15 @@ class LocalSystem:
     def exists(self, path: str) -> bool:
         return os.path.exists(path)
 
+    def common_name(self, path: str) -> str:
+        # Imported here, because the module `ssl` loads slowly.
+        from pyovn.runtime.certificates import read_common_name
+
+        try:
+            return read_common_name(path)
+        except OSError as error:
+            raise CannotCheck(str(error)) from None
+
     def certificate_end(self, path: str) -> int:
         # Imported here, because the module `ssl` loads slowly.
         from pyovn.runtime.certificates import read_certificate
@@ -260,32 +267,16 @@ class LocalSystem:
         time.sleep(seconds)
 
 
-def _fetch_from_file(name: str, path: str) -> PlainFetch:
-    """Load the copy of a database. No daemon is involved, so there is no time limit."""
-    try:
-        database = ServedDatabase(ctl.connect(Target(path, name)), name)
-    except CommandError as error:
-        raise UnreadableFile(str(error)) from None
-
-    def fetch(table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[dict[str, Any]]]:
-        try:
-            return database.fetch(table, conditions, columns)
-        except (CommandError, ServerError) as error:
-            raise Refused(f"{path}: {error}") from None
-
-    return fetch
-
-
 def _load_tls_files(tls: Mapping[str, str]) -> None:
     """Raise `CannotCheck` if the files are unusable.
 
     An attempt to connect would only log the reason, once for each server.
     """
     # Imported here, because the module `ssl` loads slowly.
-    from pyovn.core.tls_settings import TlsSettings
+    from pyovn.core.tls_settings import settings_from
     from pyovn.runtime.io.tls import load_error
 
-    settings = TlsSettings(**{name.replace("-", "_"): path for name, path in tls.items()})
+    settings = settings_from(options_of(list(tls.items()), ()))
     if error := load_error(settings):
         raise UnusableTlsFiles(f"cannot load the TLS files {', '.join(settings.files)}: {_without_codes(error)}")
 

@@ -11,7 +11,6 @@ from contextlib import ExitStack, suppress
 CLEAN_UP_S = 6
 """How long the process may continue after the first signal."""
 
-now = time.time
 sleep = time.sleep
 
 

@@ -56,11 +56,9 @@ class RemotePrompt:
 
     def run(self, line: str) -> Answer:
         reply = self.ask({"request": "run", "line": line})
-        # A lab that an earlier release serves does not say whether its files are private.
-        is_private = reply.get("private", True)
         for name, content in reply["files"].items():
             try:
-                self._write_file(name, base64.b64decode(content), is_private=is_private)
+                self._write_file(name, base64.b64decode(content), is_private=reply["private"])
             except OSError as error:
                 return Answer("", f"{name}: {error.strerror}\n", 1)
         return Answer(reply["out"], reply["err"], reply["status"])

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import lzma
-
-from pyovn.command_io.zstd import Stream
+from typing import Protocol
 
 MAGIC = b"\xfd7zXZ"
 CHUNK = 1 << 16
 MAX_MEMORY = 256 << 20
 """A file of `xz -9` needs 65 MiB."""
+
+
+class Stream(Protocol):
+    def read(self, size: int, /) -> bytes: ...
 
 
 class XzStream:

@@ -27,7 +27,7 @@ from pyovn.controller.facts import Fact, Postponed
 from pyovn.controller.host.interfaces import INTERFACES
 from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
-from pyovn.controller.lflow.variables import expand_variables
+from pyovn.controller.lflow.variables import expand_variables, text_with_sets
 from pyovn.controller.needs import BALANCER_GROUPS, NESTED, SET_USERS, Clause, names_sets
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.engine.history import NetChanges, add_to
@@ -223,7 +223,7 @@ def _subjects_of(db: Engine, row: object) -> Iterator[str]:
             else:
                 yield from _group(db, row.logical_dp_group)
             if names_sets(row):
-                yield from _names(expand_variables(db, row.match))
+                yield from _names(text_with_sets(db, row))
         case sb.PortBinding():
             yield from (row.datapath, row.logical_port)
         case sb.MulticastGroup():

@@ -26,7 +26,7 @@ from pyovn.controller.host.interfaces import INTERFACES
 from pyovn.controller.host.settings import chassis_name
 from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
-from pyovn.controller.lflow.variables import expand_variables
+from pyovn.controller.lflow.variables import text_with_sets
 from pyovn.controller.ref_chassis import WHOLE_COLUMN, ListingGroup, OwnGroup, WholeColumn, own_groups
 from pyovn.ovsdb.row import Table, tables_of
 from pyovn.query import Engine, each, index, query, some
@@ -267,7 +267,7 @@ class Mention(NamedTuple):
 
 def _mentions(db: Engine, ref: str) -> Iterator[Mention]:
     if row := db.get(sb.LogicalFlow, ref):
-        match = expand_variables(db, row.match)
+        match = text_with_sets(db, row)
         for table, names in ((sb.AddressSet, SET_NAMES), (sb.PortGroup, PORT_GROUP_NAMES)):
             yield from (
                 Mention(table, name, row.logical_datapath, row.logical_dp_group) for name in names.findall(match)

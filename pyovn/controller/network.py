@@ -43,6 +43,15 @@ def is_encrypted(db: Engine) -> bool:
 
 
 @query
+def shares_tunnels(db: Engine) -> bool:
+    """Whether one tunnel per type leads to all other hosts (`ovn-enable-flow-based-tunnels`).
+
+    IPsec takes precedence, because it needs a tunnel for each peer.
+    """
+    return is_on(db, HostIds.ovn_enable_flow_based_tunnels) and not is_encrypted(db)
+
+
+@query
 def foreign_version(db: Engine) -> str | None:
     """The version of ovn-northd if it differs from ovn-controller's and `ovn-match-northd-version` is set;
     else None.

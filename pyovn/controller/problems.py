@@ -12,7 +12,7 @@ from pyovn.catalogue.host_facts import HostFact
 from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.releases import release_of, unsupported_northd
 from pyovn.catalogue.reports import KEYS as REPORT_KEYS
-from pyovn.catalogue.reports import Report, encode, report_of
+from pyovn.catalogue.reports import RETIRED_KEYS, Report, encode, report_of
 from pyovn.controller.binding.ha import BFD_DOWN, sessions_of
 from pyovn.controller.binding.local_datapaths import datapath_name, is_local, port_ref
 from pyovn.controller.binding.ports import VIF, is_here, place_here
@@ -43,9 +43,8 @@ from pyovn.controller.host.settings import (
     missing_settings,
     raw_setting,
     setting,
-    shares_tunnels,
 )
-from pyovn.controller.network import foreign_version, is_encrypted, network_option
+from pyovn.controller.network import foreign_version, is_encrypted, network_option, shares_tunnels
 from pyovn.controller.physical.ports import localnet_of
 from pyovn.controller.routing import PARTS, is_contested
 from pyovn.logical.hosts import TUNNEL_TYPES, listed, parse_bridge_mappings
@@ -139,19 +138,16 @@ def _of_encryption(db: Engine, ref: str) -> Iterator[Logged]:
     monitor = db.get(IpsecMonitor, IPSEC_MONITOR)
     if row is None or not is_encrypted(db):
         return
-    clear = "traffic to other hosts goes in clear, though NB_Global has ipsec=true"
+    failure = "tunnels cannot be encrypted, though NB_Global has ipsec=true"
     missing = tuple(key for key in IDENTITY if not row.other_config.get(key))
     if missing:
-        sentence = (
-            "tunnels cannot be encrypted, though NB_Global has ipsec=true: Open_vSwitch.other_config has no "
-            f"{', '.join(missing)}"
-        )
+        sentence = f"{failure}: Open_vSwitch.other_config has no {', '.join(missing)}"
         yield _logged("encaps", logging.ERROR, sentence, facts.MissingIpsecFiles(missing))
     if monitor is not None and not monitor.is_running:
         yield _logged(
             "encaps",
             logging.ERROR,
-            f"{clear}: ovs-monitor-ipsec does not run on this host",
+            f"{failure}: ovs-monitor-ipsec does not run on this host",
             facts.StoppedIpsecMonitor(),
         )
 
@@ -416,7 +412,7 @@ def problem_operations(db: Engine) -> tuple[Operation, ...]:
     new = {key: text for key, text in wanted.items() if held.get(key) != text}
     resolved = {
         key: held[key]
-        for key in (*REPORT_KEYS, *BFD_KEYS, ChassisReports.ovn_switch_down)
+        for key in (*REPORT_KEYS, *RETIRED_KEYS, *BFD_KEYS, ChassisReports.ovn_switch_down)
         if key in held and key not in wanted
     }
     deletion = Mutate(sb.ChassisPrivate, by_uuid(row.uuid), [Mutation("external_ids", "delete", resolved)])

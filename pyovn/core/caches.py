@@ -44,7 +44,7 @@ def clearable_cache(size: int) -> Callable[[F], F]:
 
 
 def text_cache(size: int) -> Callable[[F], F]:
-    """Like `clearable_cache`, for a function with the one parameter `text` that command-line tools use too.
+    """Like `clearable_cache`, for a function of one text that command-line tools use too.
 
     Importing `functools` would add a quarter to their run time. So this cache is a dictionary, which is emptied when it
     is full.
@@ -53,13 +53,7 @@ def text_cache(size: int) -> Callable[[F], F]:
     def decorate(function: F) -> F:
         results = _Results(function, size)
         _clearers.append(results.clear)
-
-        def cached(text: str) -> object:
-            return results[text]
-
-        for attribute in ("__module__", "__name__", "__qualname__", "__doc__"):
-            setattr(cached, attribute, getattr(function, attribute))
-        return cached  # type: ignore[return-value]
+        return results.__getitem__  # type: ignore[return-value]
 
     return decorate
 

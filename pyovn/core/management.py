@@ -13,7 +13,7 @@ MANY = 1000
 
 LEFT_OUT, REMOTE_ERRORS = "debug/left-out", "ovsdb-server/remote-errors"
 """The commands by which `ovn-ctl status_…` reads a daemon's refused rows and failing remotes."""
-IPSEC_FAILURE = "tunnels may be unencrypted until strongSwan accepts the configuration"
+IPSEC_FAILURE = "tunnels cannot be encrypted until strongSwan accepts the configuration"
 """The beginning of the one line of `IPSEC_PROBLEMS` that is not about a setting."""
 IPSEC_PROBLEMS = "tunnels/problems"
 """The command that prints a line for each reason why ovs-monitor-ipsec cannot have the tunnels encrypted as

@@ -51,6 +51,11 @@ def paths_of(program: str, env: Mapping[str, str]) -> Paths:
     return ovn_paths(env) if program.startswith("ovn-") else ovs_paths(env)
 
 
+def is_file(source: str) -> bool:
+    """Whether the source of a database, as in `--nb`, is on the disk and not a list of servers."""
+    return not source.startswith(("unix:", "tcp:", "ssl:", "punix:", "ptcp:"))
+
+
 def default_nb_db(env: Mapping[str, str]) -> str:
     """The default remote of the northbound database."""
     return env.get("OVN_NB_DB") or f"unix:{ovn_paths(env).rundir}/ovnnb_db.sock"

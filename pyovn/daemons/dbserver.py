@@ -6,10 +6,11 @@ from __future__ import annotations
 
 import logging
 import shlex
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from dataclasses import replace as with_fields
 from itertools import count
+from types import MappingProxyType
 
 from pyovn.core.machine import NEVER
 from pyovn.core.management import SOURCE_RESET
@@ -27,6 +28,8 @@ from pyovn.ovsdb.serving.remotes import PLAIN, RemoteOptions, RemoteSpecError, c
 from pyovn.ovsdb.serving.server import Server
 from pyovn.ovsdb.serving.source import Backup, Relay, Source
 from pyovn.ovsdb.storage.database_file import DatabaseFile, World, create_file, open_file, write_new
+from pyovn.ovsdb.storage.group_commit import GroupCommit, InBackground, Stage
+from pyovn.ovsdb.storage.sync_rules import never, sync_rule
 from pyovn.schemas import server as server_schema
 
 log = logging.getLogger("ovsdb_server")
@@ -71,12 +74,21 @@ class DatabaseServer:
     """A task that serves the configured databases and compacts their files."""
 
     def __init__(
-        self, network: Transport, world: World, *, remembers: bool = False, trim: Callable[[], None] = lambda: None
+        self,
+        network: Transport,
+        world: World,
+        *,
+        remembers: bool = False,
+        trim: Callable[[], None] = lambda: None,
+        env: Mapping[str, str] = MappingProxyType({}),
+        in_background: InBackground | None = None,
     ) -> None:
         """With `remembers`, the server keeps recent transactions for clients that reconnect (--keep-history).
 
-        `trim` returns free memory to the system, and is called after bulk work.
+        `trim` returns free memory to the system, and is called after bulk work. `in_background` runs the syncs.
         """
+        self._env = env
+        self._in_background = in_background
         self.world = world
         self._trim = trim
         own = Database(schema_of(server_schema), tables_of(server_schema), self.world.new_uuid)
@@ -177,9 +189,13 @@ class DatabaseServer:
         if file.warning:
             log.warning("%s", file.warning)
         self.offers[name] = offer = Offer(path, name, DatabaseConfig(), file)
-        self.server.add_database(file.database)
+        self.server.add_database(file.database, group=self._group_of(file))
         self.server.had_bulk |= file.log.end > LARGE
         return offer
+
+    def _group_of(self, file: DatabaseFile) -> GroupCommit:
+        file.group.in_background = self._in_background
+        return file.group
 
     def add_file_of(self, path: str, schema: DatabaseSchema) -> Database:
         """Serve the database in a file, which is created if it is missing, and converted if its schema is older."""
@@ -243,6 +259,9 @@ class DatabaseServer:
     def _follow(self, offer: Offer, config: DatabaseConfig) -> None:
         """Start, stop or reconfigure a database's replication from another server, to match `config`."""
         old, offer.config = offer.config, config
+        if offer.file is not None:
+            # A backup acknowledges nothing, and gets its rows again from its source.
+            offer.file.must_sync = never if config.backup else sync_rule(offer.name, self._env)
         if with_fields(old, source_options=config.source_options) != config:
             offer.leave_source()
             offer.source = self._new_source(offer.name, config)
@@ -295,6 +314,8 @@ class DatabaseServer:
         name = database.schema.name
         if wanted.name != name:
             raise OvsdbError("invalid parameters", f"the new schema is for {wanted.name}, but the database is {name}")
+        for file in self.files.values():
+            file.group.finish()
         while self._compactions:
             self._compact_some()
         file = self.files[name]
@@ -304,12 +325,12 @@ class DatabaseServer:
             # Switch to the converted database even after an error. The new file may be in place although syncing it
             # failed, and commits to the old database would then be lost.
             if file.database is not database:
-                self.server.replace_database(file.database)
+                self.server.replace_database(file.database, self._group_of(file))
                 self.endpoints.update()
 
     def _compact_some(self) -> bool:
         """Run one step of the oldest pending compaction; returns whether that compaction has ended."""
-        if not self._compactions:
+        if not self._may_compact():
             return False
         steps, done = self._compactions[0]
         problem = ""
@@ -324,6 +345,9 @@ class DatabaseServer:
         done(problem)
         return True
 
+    def _may_compact(self) -> bool:
+        return bool(self._compactions) and all(file.group.stage is Stage.IDLE for file in self.files.values())
+
     def _compact_large(self) -> None:
         for name, file in self.files.items():
             if file.log.end > COMPACT_SIZE and file.log.end > 2 * file.compacted_size:
@@ -332,6 +356,8 @@ class DatabaseServer:
     # The `Task` interface
 
     def turn(self, now: float) -> bool:
+        # This is the first task, so the others read no rows that are not on disk.
+        self.server.sync_commits()
         for offer in self.offers.values():
             if isinstance(offer.source, Backup) and offer.source.replica.refusal:
                 log.error("%s: %s", offer.name, offer.source.replica.refusal)
@@ -350,7 +376,7 @@ class DatabaseServer:
         return has_ended
 
     def due(self) -> float:
-        if self._compactions:
+        if self._may_compact():
             return self._network.loop.now()
         return self._next_compaction if self.files else NEVER
 

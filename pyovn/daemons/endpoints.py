@@ -20,6 +20,7 @@ from pyovn.ovsdb.protocol.reconnect import MAX_BACKOFF_S, Action, Reconnect, Sta
 from pyovn.ovsdb.serving.remotes import RemoteOptions, databases_of, status_updates, wanted_remotes
 from pyovn.ovsdb.serving.server import Server, default_probe_interval_s
 from pyovn.ovsdb.serving.session import Session
+from pyovn.ovsdb.storage.group_commit import Stage
 
 log = logging.getLogger("ovsdb_jsonrpc_server")
 
@@ -75,7 +76,8 @@ class Endpoints:
         """Open and close remotes so that they match the wanted ones."""
         databases = self._databases()
         self._read = {name: _position(databases, name) for name in databases_of(self.remotes)}
-        wanted = wanted_remotes(self.remotes, databases)
+        relayed = [name for name, served in self._server.databases.items() if served.forward]
+        wanted = wanted_remotes(self.remotes, databases, relayed)
         for remote in [remote for remote in self.open if remote not in wanted]:
             self._close(self.open.pop(remote))
         for remote, options in wanted.items():
@@ -139,14 +141,15 @@ class Endpoints:
     def _report(self, now: float) -> None:
         """Write each remote's status to its row.
 
-        Backups and relays are skipped, because their rows belong to the source server.
+        Backups and relays are skipped, because their rows belong to the source server. So is a database that waits for
+        its disk.
         """
         self._unreported = False
         connected = {remote: _status(endpoint, self._server, now) for remote, endpoint in self.open.items()}
         own = {
             name: served.database
             for name, served in self._server.databases.items()
-            if not served.read_only and not served.forward
+            if not served.read_only and not served.forward and served.stage is not Stage.SYNCING
         }
         for database, update in list(status_updates(self.remotes, own, connected)):
             database.transact([update])

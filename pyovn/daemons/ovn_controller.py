@@ -45,6 +45,8 @@ OPTIONS = (
     ),
 )
 LOOK_AGAIN_S = 5.0
+BURST = 10_000
+"""After this many OpenFlow messages, free memory is returned to the system."""
 MOVING = frozenset({"statistics", "rstp_statistics", "rstp_status", "duplex"})
 """Columns of the Open_vSwitch database that ovn-controller does not monitor, because they change often and it does not
 need them.
@@ -72,6 +74,7 @@ class Agent:
         self._monitor_at = 0.0
         self._revision = -1
         """The revision of the rows whose settings have been applied."""
+        self._sent_at_trim = 0
         self.expiry = ExpiryWatch(process)
 
     def turn(self, now: float) -> bool:
@@ -87,6 +90,7 @@ class Agent:
             self._revision = self.machine.db.revision
             self._follow_settings()
         self._follow_identity(now)
+        self._trim_after_burst()
         if self.machine.left:
             self._process.exit()
         after = self.machine.activity_count, self._southbound.reconnect.remotes, self.bridge_remote
@@ -104,6 +108,12 @@ class Agent:
     def due(self) -> float:
         watched = self._monitor_at if not self.machine.is_catching_up and is_encrypted(self.machine.db) else NEVER
         return min(self.machine.due(), self._look_again_at, watched)
+
+    def _trim_after_burst(self) -> None:
+        sent = self.machine.switch.sent
+        if sent - self._sent_at_trim >= BURST and self.machine.has_installed_flows:
+            self._sent_at_trim = sent
+            self._process.trim()
 
     def _follow_settings(self) -> None:
         db = self.machine.db

@@ -206,7 +206,7 @@ def offer_why(process: DaemonProcess, machine: Northd, remotes: Sequence[str]) -
 
     def answer(words: Sequence[str]) -> str:
         with LeftOut(lambda: "the answer to pyovn why"):
-            from pyovn.cli.why.resident import reply
+            from pyovn.commands.why.resident import reply
 
             return reply(
                 machine.nb, machine.sb, remotes, words[0], is_compiled=machine.has_compiled and not machine.is_waiting
@@ -224,12 +224,12 @@ def offer_previews(process: DaemonProcess, machine: Northd, remotes: Sequence[st
     forks: list[Later] = []
 
     def tried(request: str) -> str:
-        from pyovn.cli.why.preview import on_compiler
+        from pyovn.cli.answers.preview import on_compiler
 
         return on_compiler(machine, remotes[1], request)
 
     def tested(request: str) -> str:
-        from pyovn.cli.why.resident import with_tested_fix
+        from pyovn.commands.why.resident import with_tested_fix
 
         return with_tested_fix(machine, remotes, request)
 

@@ -56,7 +56,12 @@ def setup(process: DaemonProcess, memory: RestartState | None = None) -> Databas
     After a crash, `memory` supplies those that the previous process was using.
     """
     databases = DatabaseServer(
-        process.network, process.world, remembers="keep-history" in process.options, trim=process.trim
+        process.network,
+        process.world,
+        remembers="keep-history" in process.options,
+        trim=process.trim,
+        env=process.env,
+        in_background=process.background(),
     )
     process.time_budget(databases.server.budget)
     process.at_exit.append(databases.close)

@@ -21,6 +21,7 @@ from pyovn.daemons.link import Link, remotes_of
 from pyovn.openflow.channel import Channel
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.storage.database_file import World
+from pyovn.ovsdb.storage.group_commit import InBackground
 
 
 class ProgramError(Exception):
@@ -99,6 +100,10 @@ class DaemonProcess(ABC):
 
     def time_budget(self, budget: Budget) -> None:  # noqa: B027 - a simulated process keeps the deterministic clock
         """Give a budget the clock of the process."""
+
+    def background(self) -> InBackground | None:
+        """A way to run calls in another thread, such as those that wait for a disk; None if there are no threads."""
+        return None
 
     def fork(self, title: str, work: Callable[[], str]) -> Later | None:
         """Run `work` in a forked copy of this process, so that its changes do not affect the daemon.

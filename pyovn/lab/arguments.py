@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from numbers import Real
 
-from pyovn.lab.mistake import WrongType
+from pyovn.lab.mistake import Mistake
 
 
-def wrong_type(value: object, wanted: str) -> WrongType:
-    return WrongType(f"expected {wanted}, not {type(value).__name__}")
+def wrong_type(value: object, wanted: str) -> Mistake:
+    return Mistake(f"expected {wanted}, not {type(value).__name__}")
 
 
 def text_of(value: object, meaning: str) -> str:

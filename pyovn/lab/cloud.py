@@ -23,7 +23,7 @@ from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.guest.routing import EVERYWHERE
 from pyovn.lab.link import describe
-from pyovn.lab.mistake import Failed, Mistake, Refused, UnknownMachine
+from pyovn.lab.mistake import Failed, Mistake, Refused
 from pyovn.lab.names import OUTSIDE, SHORT_NAME, check_name, device_name
 from pyovn.lab.registry import Registry
 from pyovn.lab.site import LabSite, locked
@@ -186,7 +186,7 @@ class Cloud(LabSite):
         if name in self.vms:
             return self.vms[name]
         if name not in self.shells():
-            raise UnknownMachine(f"there is no host or VM {name}; the hosts and VMs are {listed(self.names())}")
+            raise Mistake(f"there is no host or VM {name}; the hosts and VMs are {listed(self.names())}")
         return self._physical(name)
 
     def _physical(self, name: str) -> Vm:

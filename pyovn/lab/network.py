@@ -18,7 +18,7 @@ from pyovn.lab.guest.routing import FROM_LAB
 from pyovn.lab.lan import Lan
 from pyovn.lab.link import Link, change
 from pyovn.lab.machine import Machine
-from pyovn.lab.mistake import Mistake, NoCentralNode
+from pyovn.lab.mistake import Mistake, Refused
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.programs import ovn_tools
 from pyovn.lab.site import locked
@@ -255,14 +255,15 @@ class Network(Compute):
         with self._waiting():
             super()._obtain_lease(vm)
         # A relayed DHCP server may give an address that the port does not list.
-        leased = vm.guest.dhcp.address
+        client = vm.guest.stack.leases.v4
+        leased = client.address if client else None
         if leased is not None and leased.ip not in vm.addresses:
             vm.addresses = (leased.ip, *vm.addresses)
 
     def _central(self) -> Central:
         central = self.nodes[self.hosts()[0]].central if self.nodes else None
         if central is None:
-            raise NoCentralNode("the network has no central node yet; add one with node(NAME, ADDRESS, central=True)")
+            raise Refused("the network has no central node yet; add one with node(NAME, ADDRESS, central=True)")
         return central
 
     def northbound(self) -> Database:

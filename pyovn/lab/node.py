@@ -108,14 +108,6 @@ class Node(Machine):
         """ovn-controller's view of the southbound database."""
         return self.agent.sb.store
 
-    def agent_bell(self) -> None:
-        """Wake ovn-controller after its state was changed directly, from outside the simulation."""
-        self.ovn_controller.ring()
-
-    def switch_bell(self) -> None:
-        """Wake ovs-vswitchd after its state was changed directly, from outside the simulation."""
-        self.vswitchd.ring()
-
     @property
     def daemons(self) -> dict[str, LabDaemon[Any]]:
         """All daemons except the database servers, by name and in start order, whether running or not."""

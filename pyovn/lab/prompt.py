@@ -35,8 +35,6 @@ STARTING_S = 1.0
 NOTICEABLE_S = 0.1
 IPERF_PORT = 5299
 PASTED_PROMPT = "lab> "
-LATER_COMMANDS = ("remove", "migrate", "drain", "problems", "preview", "doctor")
-"""Earlier releases allowed these names for VMs. Such a VM hides the command."""
 
 
 @dataclass(slots=True)
@@ -244,7 +242,7 @@ def _vms_text(started: list[str], dormant: list[str]) -> str:
 
 def add_vm(prompt: Prompt, words: list[str]) -> Outcome:
     """Start a VM on an existing port, or on a new port of a switch."""
-    if words and words[0] in COMMANDS and words[0] not in LATER_COMMANDS:
+    if words and words[0] in COMMANDS:
         raise Mistake(f"{words[0]} is a command of the prompt; choose another name")
     vm = prompt.cloud.run_vm_command(words)
     prompt.typed.append(" ".join(["vm", *words]))

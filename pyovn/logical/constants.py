@@ -5,7 +5,6 @@ from __future__ import annotations
 from enum import Enum
 from typing import NamedTuple
 
-from pyovn import forward
 from pyovn.core.number import whole_number
 from pyovn.packet.address import format_ipv4, format_ipv6, format_mac, parse_ipv4, parse_ipv6, parse_mac
 
@@ -117,6 +116,3 @@ def format_constant(constant: Constant) -> str:
     if form in (Format.IPV4, Format.IPV6) and is_prefix(mask, form.value):
         return f"{text}/{mask.bit_count()}"
     return f"{text}/{format_number(mask, form)}"
-
-
-forward(__name__, parse_ethernet="pyovn.packet.address:parse_mac", format_ethernet="pyovn.packet.address:format_mac")

@@ -13,7 +13,6 @@ from collections.abc import Sequence
 from functools import cache
 from typing import NamedTuple
 
-from pyovn import forward
 from pyovn.core.caches import clearable_cache, clearable_dict
 from pyovn.core.value import Value
 from pyovn.logical.annotate import annotate, field_needs
@@ -260,6 +259,3 @@ def _fill(kind: _Kind, filled: list[FilledPart], lookups: Lookups, terms: tuple[
         for common, number, parts in kind.rules
     ]
     return Compiled(tuple(rules), kind.conjunctions)
-
-
-forward(__name__, Said=f"{__name__}:FilledPart")

@@ -25,7 +25,7 @@ from pyovn.logical.expression import (
     conjoin,
     disjoin,
 )
-from pyovn.logical.lexer import END, Cursor, LogicalError, classify
+from pyovn.logical.lexer import END, Cursor, LogicalError, classify, tokenize
 from pyovn.logical.symbols import SYMBOLS, Level, Symbol
 
 MAX_DEPTH = 100
@@ -141,11 +141,24 @@ def _set_members(cursor: Cursor, scope: Scope) -> ConstantSet:
 
 @clearable_cache(1 << 16)
 def parse_member(text: str) -> Constant | None:
-    """A member of an address set; None for an invalid one, which matches nothing and does not affect the others."""
+    """A member of an address set; None for an invalid one, which matches nothing and does not affect the others.
+
+    As in upstream's ovn-controller, whatever follows the first address is ignored, such as a comment.
+    """
     try:
         return parse_constant(text.strip())
     except BadConstant:
-        return None
+        first = tokenize(text)[0]
+        return first.constant if first.kind == "int" else None
+
+
+def is_valid_member(text: str) -> bool:
+    """Whether a member of an address set is one address or number, and nothing else."""
+    try:
+        parse_constant(text.strip())
+    except BadConstant:
+        return False
+    return True
 
 
 def _one_constant(cursor: Cursor, scope: Scope, expected_type: str) -> ConstantSet:
@@ -255,6 +268,9 @@ def make_comparison(ref: FieldRef, operator: str, constants: ConstantSet, negate
     join = conjoin if (operator == "==") == negated else disjoin
     if negated:
         operator = OPPOSITE[operator]
+    if not constants.values and ref.symbol.level is Level.NOMINAL and not ref.symbol.predicate:
+        # The comparison must not be valid only as long as its set is empty.
+        _check_nominal(ref.symbol, operator, "")
     if len(constants.values) == 1:
         return _compare(ref, operator, constants.values[0])
     return join([_compare(ref, operator, constant) for constant in constants.values])

@@ -5,6 +5,7 @@ ovn-controller compiles the conditions to OpenFlow and ovn-trace evaluates them,
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
 from ipaddress import IPv4Interface, IPv6Interface
@@ -15,7 +16,7 @@ from pyovn.core.value import Value
 from pyovn.openflow.match import ETH_ARP, ETH_IPV4, ETH_IPV6, Asked, Match
 from pyovn.packet import slot
 from pyovn.packet.address import link_local, parse_mac
-from pyovn.packet.address_list import parse_address_list, split_words
+from pyovn.packet.address_list import parse_address_list, parse_prefix, split_words
 from pyovn.packet.flow import PacketFields
 
 Span: TypeAlias = tuple[int, int]
@@ -26,6 +27,9 @@ EXACT = (1 << 48) - 1
 ANY_ROUTER = (0x00005E000100, EXACT - 0xFF), (0x00005E000200, EXACT - 0xFF)
 """The MAC prefixes of VRRP routers for IPv4 and IPv6 (RFC 9568 7.3)."""
 VRRP = "VRRPv3"
+CLOSED = "ff:ff:ff:ff:ff:ff"
+"""The entry of a port that may use no address. No frame may have this one as its source."""
+_IPV4_ADDRESS = re.compile(r"(?<![\w:./])\d{1,9}(?:\.\d{1,9}){3}")
 UDP = 17
 ICMPV6 = 58
 SOLICIT = 135
@@ -111,12 +115,68 @@ def parse_entry(text: str) -> Entry | None:
     return Entry(parsed.mac, ip4, ip6, routers4, routers6)
 
 
-def entries_in_effect(security: Iterable[str]) -> list[Entry]:
-    """Parse the valid entries.
+def _is_plain(text: str) -> bool:
+    """Whether an entry is valid, and only spaces separate its words."""
+    if "," in text or not text.isprintable():
+        return False
+    # This runs for every port, so it avoids `parse_entry` where it can.
+    parsed = parse_address_list(text)
+    return not parsed.rest if parsed else parse_entry(text) is not None
 
-    As upstream, one bad address invalidates its entry, and a port without valid entries is unrestricted.
+
+def valid_part(text: str) -> str:
+    """An entry without its invalid addresses, in a spelling that every ovn-controller reads; empty if nothing is left.
+
+    Leaving out an address must not allow more. But an entry without IP addresses allows any, and a VRRP entry without
+    router MACs allows any of those.
     """
-    return [entry for entry in map(parse_entry, security) if entry]
+    if _is_plain(text):
+        return text
+    words = split_words(text)
+    if parse_entry(text):
+        return " ".join(words)
+
+    first_address = 2 if words[:1] == [VRRP] else 1
+    head = words[:first_address]
+    ips = [word for word in words[first_address:] if parse_prefix(word)]
+    routers = [word for word in words[first_address:] if _parse_router(word)] if VRRP in head else []
+    if not ips or (VRRP in head and not routers):
+        return ""
+    valid = " ".join((*head, *routers, *ips))
+    return valid if parse_entry(valid) else ""
+
+
+def enforced(security: Sequence[str]) -> tuple[str, ...]:
+    """The valid parts of a port's entries. If there are none, the port is `CLOSED`, unless its entries are blank."""
+    if not any(text.strip() for text in security):
+        return tuple(security)
+    parts = {part for part in map(valid_part, security) if part}
+    return tuple(sorted(parts)) or (CLOSED,)
+
+
+def enforced_by_upstream(security: Iterable[str]) -> tuple[str, ...]:
+    """The entries that upstream's ovn-controller uses. If there are none, it does not restrict the port.
+
+    It ignores a whole entry for one invalid address or a comma, and takes the octets of IPv4 addresses modulo 256.
+    """
+    texts = (_IPV4_ADDRESS.sub(_modulo_256, text) for text in security)
+    return tuple(text for text in texts if _is_plain(text))
+
+
+def differs_under_upstream(security: Sequence[str]) -> bool:
+    """Whether upstream's ovn-controller would let a port use other addresses than pyovn's does."""
+    if all(map(_is_plain, security)):
+        return False
+    return set(entries_in_effect(enforced_by_upstream(security))) != set(entries_in_effect(security))
+
+
+def _modulo_256(address: re.Match[str]) -> str:
+    return ".".join(str(int(octet) % 256) for octet in address[0].split("."))
+
+
+def entries_in_effect(security: Sequence[str]) -> list[Entry]:
+    """The parsed entries that a host enforces; none for a port without port security."""
+    return [entry for entry in map(parse_entry, enforced(security)) if entry]
 
 
 def allows_source(entry: Entry, mac: int, version: int, number: int) -> bool:
@@ -183,8 +243,8 @@ def _broadcasts(address: IPv4Interface) -> tuple[Asked, ...]:
     return ()
 
 
-def conditions(security: Iterable[str]) -> Iterator[Condition]:
-    """All conditions for a port; none if it has no valid entries."""
+def conditions(security: Sequence[str]) -> Iterator[Condition]:
+    """All conditions for a port; none if it has no port security."""
     entries = entries_in_effect(security)
     if not entries:
         return

@@ -116,7 +116,6 @@ COUNTERS = (
     Entry(
         "datapath_drop_rx_invalid_packet",
         "Frames that are too short, or whose offload data is invalid.",
-        "datapaths: eBPF, Python",
     ),
     Entry("datapath_drop_invalid_port", "Packets for a port that is gone.", "datapaths: eBPF"),
     Entry("datapath_drop_tunnel_pop_error", "Invalid tunnel packets that reached the daemon.", "datapaths: eBPF"),

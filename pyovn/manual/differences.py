@@ -43,7 +43,7 @@ _PARTS = (
     Paragraph(
         "Once the network has had a host, tunnel keys are assigned in a cycle, so that a key is not reused at once. "
         "The position is in `external_ids:ovn-last-tunnel-key` of `NB_Global` and of each switch and router. "
-        "Upstream's `ovn-northd` ignores it."
+        "These also have their own key in `ovn-tunnel-key`. Upstream's `ovn-northd` ignores both."
     ),
     Paragraph(
         "New switches and routers get keys of at most 4,095, which VXLAN can carry, while there are fewer than about "
@@ -84,10 +84,6 @@ _PARTS = (
     Entry(
         "ovn-northd 24.03 uses ct_label.blocked and similar fields, because the network has a VTEP gateway",
         "Installs these flows. Upstream's 26.03 no longer knows the fields, and leaves the flows out.",
-    ),
-    Entry(
-        "port_security has an IPv4 octet above 255",
-        "Ignores the entry, and `ovn-nbctl problems` reports it. Upstream takes the octet modulo 256.",
     ),
     Entry(
         "system-id, ovn-encap-ip or ovn-encap-type is removed while it runs",
@@ -546,9 +542,7 @@ _PARTS = (
     Paragraph(
         "The key of a deleted switch or router is usually reused after some thousand new ones, and not before 500. "
         "That minimum does not hold if VXLAN leaves no other key, or if another implementation or a version before "
-        "26.3.12 has deleted it. After thousands of deletions, the next 500 keys can therefore be above 4,095. "
-        "If a new `ovn-northd` fills a lost southbound database, it does not know the old keys. It avoids them only if "
-        "the new ones still fit into the first round of the cycle."
+        "26.3.12 has deleted it. After thousands of deletions, the next 500 keys can therefore be above 4,095."
     ),
     Paragraph(
         "For its first port of a network, a host needs three round trips to the southbound server, where OVN needs "

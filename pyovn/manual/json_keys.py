@@ -11,10 +11,10 @@ from typing import get_args, get_origin, get_type_hints
 
 from pyovn.catalogue.fault import Row
 from pyovn.catalogue.fix import Fix
+from pyovn.cli.answers.preview import PreviewSummary
+from pyovn.cli.answers.text import is_in_json
 from pyovn.cli.nbctl.problems import ProblemEntry, Summary
-from pyovn.cli.why.check import CheckSummary
-from pyovn.cli.why.preview import PreviewSummary
-from pyovn.cli.why.text import is_in_json
+from pyovn.commands.check import CheckSummary
 from pyovn.diagnostics.engine.explain.listing import TrafficTable
 from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
 from pyovn.diagnostics.engine.explain.result import Answer, Hop, Suggestion, Verdict

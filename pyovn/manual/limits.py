@@ -34,8 +34,8 @@ _PARTS = (
     Entry("Forged packets", "The line `opens` leaves out those that a localport could send."),
     Entry(
         "Health checks",
-        "In a `never` line, a machine on a provider network can forge the MAC address of OVN's health checks. Such "
-        "packets bypass the ACLs of that network.",
+        "Under upstream's ovn-northd, a machine on a provider network can forge the MAC address of the health checks, "
+        "and bypass that network's ACLs. A `never` line counts such packets.",
     ),
     Entry(
         "Flows that do not parse",

@@ -185,6 +185,11 @@ _OPENFLOW = {
 _MEGAFLOWS = {
     "dpif/show": "List the datapaths with their bridges and ports.",
     "upcall/show-compiled": "Print whether the slow path runs as machine code (true) or in the interpreter (false).",
+    "dpif/show-unguarded": "List the kernel module's ports that lack the guard against crafted offloads, and why.",
+    "dpif/remove-guard-at-exit": (
+        "Remove that guard, the eBPF datapath and the blocks of unencrypted tunnels when this process exits, because "
+        "Open vSwitch will follow it."
+    ),
     "dpif/show-provider": "Print the datapath in use (module, eBPF or Python), and the reason for that choice.",
     "dpif/dump-dps": "List each bridge with its datapath type.",
     "dpif/dump-flows [-m] [--names | --no-names] bridge": "List the megaflows of one bridge.",

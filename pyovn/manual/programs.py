@@ -5,17 +5,16 @@ from __future__ import annotations
 import importlib
 from collections.abc import Iterator, Mapping
 
-from pyovn.cli import detrace, doctor, inspection, metrics, observe, ovn_debug, ovsdb_tool, trace, traffic
+from pyovn.cli import detrace, ovn_debug, ovsdb_tool, trace
 from pyovn.cli.containers import ovs_docker, plugin
 from pyovn.cli.ctl.grammar import global_options
 from pyovn.cli.ctl.program import Program as CtlProgram
 from pyovn.cli.ctl.usage import GLOBAL_HELP, global_option_help, option_words
 from pyovn.cli.getopt import SHORT
 from pyovn.cli.ofctl import program as ofctl
-from pyovn.cli.options import Option
+from pyovn.cli.options import Option, shown
 from pyovn.cli.ovsdb_client.commands import HELP as CLIENT_COMMANDS
-from pyovn.cli.why import ask, check, outside
-from pyovn.daemons.real.program import Program, shared_options, shown
+from pyovn.daemons.real.program import Program, shared_options
 from pyovn.manual import features, management
 from pyovn.manual.page import Entry, Example, Heading, Page, Paragraph, Part
 from pyovn.programs import (
@@ -34,7 +33,6 @@ from pyovn.programs import (
     ovs_vswitchd,
     ovsdb_client,
     ovsdb_server,
-    pyovn,
 )
 
 DAEMONS: Mapping[Program, str] = {
@@ -80,7 +78,7 @@ DAEMONS: Mapping[Program, str] = {
     ovs_monitor_ipsec.PROGRAM: """
         ovs-monitor-ipsec loads a connection into strongSwan for each tunnel of the host that has `options:psk`,
         `remote_cert` or `remote_name`. `ovs-appctl -t ovs-monitor-ipsec tunnels/show` prints their state. `exit`
-        removes the connections, and `exit --no-cleanup` keeps them.
+        removes the connections, so that pyovn's switch blocks the tunnels. `exit --no-cleanup` keeps them.
     """,
     ovsdb_server.PROGRAM: """
         ovsdb-server serves databases, by default `conf.db`, with the protocol of RFC 7047. `ovsdb-tool create` creates
@@ -94,12 +92,6 @@ DAEMONS: Mapping[Program, str] = {
 CTL = ("nbctl", "sbctl", "icnbctl", "icsbctl", "vsctl", "vtepctl")
 """The packages of programs that edit a database."""
 
-_PYOVN_PAGES = (
-    "See pyovn-why(1), pyovn-check(1), pyovn-problems(1), pyovn-preview(1), pyovn-doctor(1), pyovn-observe(1), "
-    "pyovn-traffic(1), pyovn-metrics(1), pyovn-replace(1) and pyovn-restore(1)."
-)
-_JSON = Paragraph("pyovn-json(7) describes the output of `--json`.")
-_CHECK = Paragraph("See pyovn-why(1), and pyovn-json(7) for the output of `--json`.")
 _RESTARTS = (
     Heading("RESTARTS"),
     Paragraph("""If `ovs-ctl` is killed during a restart, `ovs-ctl start` completes the restore. Refused flows are kept
@@ -123,32 +115,6 @@ def pages() -> Iterator[Page]:
     yield from _appctl()
     yield _trace()
     yield _ofctl()
-    yield Page(
-        "pyovn", 1, "simulates, checks and explains virtual networks", (Example(pyovn.usage()), Paragraph(_PYOVN_PAGES))
-    )
-    yield Page("pyovn-why", 1, "explains whether traffic passes, and which row blocks it", (Example(ask.USAGE), _JSON))
-    yield Page(
-        "pyovn-problems", 1, "lists the configuration errors of a network", (Example(inspection.PROBLEMS_USAGE), _JSON)
-    )
-    yield Page(
-        "pyovn-preview",
-        1,
-        "shows the effect of a change without committing it",
-        (Example(inspection.PREVIEW_USAGE), _JSON),
-    )
-    yield Page("pyovn-doctor", 1, "finds the faults of a host or central node", (Example(doctor.USAGE),))
-    yield Page(
-        "pyovn-observe", 1, "prints a host's drops and new connections as they happen", (Example(observe.USAGE),)
-    )
-    yield Page("pyovn-traffic", 1, "prints a host's traffic counters", (Example(traffic.USAGE), *features.TRAFFIC))
-    yield Page(
-        "pyovn-metrics",
-        1,
-        "prints or serves the Prometheus metrics of a host or central node",
-        (Example(metrics.USAGE),),
-    )
-    yield Page("pyovn-check", 1, "checks a network against a file of expectations", (Example(check.USAGE), _CHECK))
-    yield Page("pyovn-outside", 1, "prints the model of the world outside the databases", (Example(outside.USAGE),))
     yield Page(
         "ovn-ctl", 8, "starts, stops and watches the daemons of a central node or host", (Example(ovn_ctl.HELP),)
     )

@@ -1,14 +1,10 @@
-"""Generates pyovn-replace(1) and pyovn-restore(1), with the rare cases that the manual's pages leave out."""
+"""The rare cases that pyovn-replace(1) and pyovn-restore(1) describe, and the manual's pages leave out."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 from pyovn.catalogue.releases import TESTED
-from pyovn.manual.page import Entry, Example, Heading, Page, Paragraph, Part
-from pyovn.programs.subcommands.replace import REPLACE_USAGE, RESTORE_USAGE
+from pyovn.manual.page import Entry, Heading, Paragraph, Part
 
-_JSON = Paragraph("pyovn-json(7) describes the keys of `--json`.")
 _RARE_CASES = (
     Heading("RARE CASES"),
     Entry(
@@ -65,10 +61,7 @@ _CLUSTERS = (
         "older data.",
     ),
 )
+_TESTED = tuple(Entry(f"{each.part}, with {each.peer}", f"{each.releases}.") for each in TESTED)
 
-
-def pages() -> Iterator[Page]:
-    tested = (Entry(f"{each.part}, with {each.peer}", f"{each.releases}.") for each in TESTED)
-    parts: tuple[Part, ...] = (Example(REPLACE_USAGE), _JSON, Heading("TESTED RELEASES"), *tested, *_RARE_CASES)
-    yield Page("pyovn-replace", 1, "puts pyovn's daemon in the place of upstream's", parts)
-    yield Page("pyovn-restore", 1, "puts upstream's daemon back", (Example(RESTORE_USAGE), _JSON, *_CLUSTERS))
+REPLACE: tuple[Part, ...] = (Heading("TESTED RELEASES"), *_TESTED, *_RARE_CASES)
+RESTORE: tuple[Part, ...] = _CLUSTERS

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from importlib import import_module
 
+from pyovn.commands import COMMANDS
 from pyovn.manual.page import Page
 
 _PROGRAMS = """
     ovn-northd ovn-central ovn-controller ovn-ic ovn-controller-vtep ovs-vswitchd ovs-monitor-ipsec ovsdb-server
     ovn-nbctl ovn-sbctl ovn-ic-nbctl ovn-ic-sbctl ovs-vsctl vtep-ctl ovsdb-tool ovsdb-client ovs-appctl ovn-appctl
-    ovn-trace ovs-ofctl pyovn pyovn-why pyovn-problems pyovn-preview pyovn-doctor
-    pyovn-observe pyovn-traffic pyovn-metrics pyovn-check pyovn-outside ovn-ctl ovn-cni ovs-docker ovs-dpctl
+    ovn-trace ovs-ofctl ovn-ctl ovn-cni ovs-docker ovs-dpctl
     ovs-tcpdump ovs-pki ovn-detrace ovn-debug ovs-ctl
 """
 MODULES = {
     **dict.fromkeys(_PROGRAMS.split(), "programs"),
-    **dict.fromkeys(("pyovn-replace", "pyovn-restore"), "replacing"),
+    **dict.fromkeys(("pyovn", *(f"pyovn-{name}" for name in COMMANDS)), "commands"),
     "ovn-logical-flows": "language",
     "pyovn-compatibility": "compatibility",
     "pyovn-differences": "differences",

@@ -271,12 +271,10 @@ class Allotments:
         db = self._db
         ports = self._port_keys
         for request in requests:
-            stored = stored_position(db, request.owner)
-            # A datapath with a requested key keeps it when the southbound database is lost, so its ports' position is
-            # always needed.
-            if stored or request.requested:
-                ports.positions[request.owner] = max(stored or START, ports.positions.get(request.owner, START))
-                ports.touched[request.owner] = None
+            # A datapath keeps its key when the southbound database is lost, so its ports' position is always needed.
+            stored = stored_position(db, request.owner) or START
+            ports.positions[request.owner] = max(stored, ports.positions.get(request.owner, START))
+            ports.touched[request.owner] = None
         self._gone_datapaths = gone
         former = [db.get(RetiredKeys, ""), *(db.get(DatapathKey, owner) for owner in gone)]
         reached = self._datapath_keys.positions[DATAPATHS]

@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 from sys import _getframe
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-from pyovn import forward
 from pyovn.northd.pipeline import Stage
-
-if TYPE_CHECKING:
-    pass
 
 NEXT = "next;"
 DROP = "drop;"
 OUTPUT = "output;"
 UNTRACK = "flags.pkt_sampled = 0; ct_clear; next;"
 ALWAYS = "1"
+
+Tags = tuple[tuple[str, str], ...]
+"""The keys and values of a flow's `tags`, sorted."""
+TRACKED: Tags = (("acl_ct_translation", "true"),)
+"""The match takes L4 ports from conntrack, so that it also applies to later fragments."""
 
 
 class _FlowFields(NamedTuple):
@@ -29,8 +30,8 @@ class _FlowFields(NamedTuple):
     """The logical port that the match requires, if any. A chassis without that port skips the flow."""
     desc: str | None
     """The flow's `flow_desc`: why it drops packets."""
-    tracked: bool
-    """The match takes L4 ports from conntrack, so that it also applies to later fragments."""
+    tags: Tags
+    """The flow's `tags`, apart from the one for `port`."""
     hint: str
     """The UUID of the northbound row that produces the flow; `external_ids:stage-hint` has its first eight digits."""
     source: str
@@ -59,7 +60,7 @@ class Flow(_FlowFields):
         meter: str | None = None,
         port: str | None = None,
         desc: str | None = None,
-        tracked: bool = False,
+        tags: Tags = (),
     ) -> Flow:
         """A flow whose `source` is the line of this call."""
         caller = _getframe(1)
@@ -67,7 +68,7 @@ class Flow(_FlowFields):
         source = _SOURCES.get(call) or _SOURCES.setdefault(
             call, f"{caller.f_code.co_filename.rpartition('/')[2]}:{caller.f_lineno}"
         )
-        return tuple.__new__(cls, (stage, priority, match, actions, meter, port, desc, tracked, hint, source))
+        return tuple.__new__(cls, (stage, priority, match, actions, meter, port, desc, tags, hint, source))
 
 
 def quoted(name: str) -> str:
@@ -88,6 +89,3 @@ _ESCAPES = str.maketrans(
         **{chr(code): f"\\u{code:04x}" for code in range(32) if chr(code) not in "\n\t\r\b\f"},
     }
 )
-
-
-forward(__name__, nbctl="pyovn.catalogue.fix:nbctl")

@@ -4,6 +4,9 @@ A host whose ovn-controller is down still forwards with old tunnel keys. So from
 in a cycle, and a key returns only when the allocator has gone through the whole cycle. The positions are in
 `external_ids`, which upstream's ovn-northd ignores: in NB_Global for datapaths, and in each switch and router for its
 ports. There they outlive the southbound database.
+
+Each switch and router also has its own key there. A lost southbound database is filled with these keys again, because
+new ones could be the old keys of other networks.
 """
 
 from __future__ import annotations
@@ -13,12 +16,12 @@ from typing import NamedTuple
 from pyovn.core.number import whole_number
 from pyovn.northd.allotted import DatapathKey, PortKey
 from pyovn.northd.bindings import owner_of
-from pyovn.northd.keys import Position
+from pyovn.northd.keys import MAX_DATAPATH_KEY, Position
 from pyovn.northd.southbound.datapaths import KeyRequest
 from pyovn.northd.southbound.global_rows import shares_tunnel_ids
 from pyovn.query import Engine
 from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import GlobalIds
+from pyovn.schemas.nb_settings import GlobalIds, SwitchIds
 from pyovn.schemas.sb_settings import GlobalOptions
 
 DATAPATHS = ""
@@ -54,6 +57,16 @@ def position_ids(db: Engine, scope: str) -> dict[str, str]:
     if scope == DATAPATHS and db.every(sb.Encap):
         ids[GlobalIds.ovn_vxlan_keys] = "true" if shares_tunnel_ids(db) else ""
     return ids
+
+
+def datapath_ids(db: Engine, ref: str) -> dict[str, str]:
+    """The `external_ids` of a switch or router that store its own key, and the position of its ports' keys."""
+    own = db.get(DatapathKey, ref)
+    if own is None:
+        # The key of a disabled router goes to another datapath in the end.
+        return {SwitchIds.ovn_tunnel_key: ""}
+    ids = position_ids(db, ref)
+    return ids | {SwitchIds.ovn_tunnel_key: str(own.key)} if ids else {}
 
 
 def stored_position(db: Engine, scope: str) -> Position | None:
@@ -114,10 +127,17 @@ def bound_keys(db: Engine) -> dict[str, set[int]]:
 
 
 def former_key(db: Engine, request: KeyRequest, bound: dict[str, set[int]]) -> int | None:
-    """The key that this process gave an owner before the southbound database lost it, unless another row has that key
-    now.
-    """
+    """The key that an owner had before the southbound database lost it, unless another row has that key now."""
+    key = _remembered_key(db, request) or _stored_key(db, request)
+    return key if key and key not in bound.get(request.scope, ()) else None
+
+
+def _remembered_key(db: Engine, request: KeyRequest) -> int:
     former = db.get(DatapathKey if request.scope == DATAPATHS else PortKey, request.owner)
-    if former is None or former.scope != request.scope or former.key in bound.get(request.scope, ()):
-        return None
-    return former.key
+    return former.key if former is not None and former.scope == request.scope else 0
+
+
+def _stored_key(db: Engine, request: KeyRequest) -> int:
+    holder = holder_of(db, request.owner) if request.scope == DATAPATHS else None
+    key = whole_number(SwitchIds.ovn_tunnel_key(holder.external_ids)) if holder else 0
+    return key if key <= MAX_DATAPATH_KEY else 0

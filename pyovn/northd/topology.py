@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from pyovn.logical.port_security import VRRP
 from pyovn.northd.addresses import Addresses, Network, link_local, parse_addresses, parse_network, parse_networks
 from pyovn.northd.allotted import DynamicAddresses, LeftOut
 from pyovn.northd.flow import quoted
@@ -160,7 +159,7 @@ def switch_port(db: Engine, ref: str) -> SwitchPort | None:
     addresses = tuple(
         found for text in row.addresses if (found := _resolved_addresses(db, row, peer, text)) is not None
     )
-    is_secured = any(parse_addresses(text.removeprefix(VRRP)) for text in row.port_security)
+    is_secured = any(text.strip() for text in row.port_security)
     return SwitchPort(
         uuid=row.uuid,
         name=row.name,

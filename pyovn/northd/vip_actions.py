@@ -109,4 +109,4 @@ def learn_affinity(lb: Balancer, vip: Vip, backend: Endpoint) -> tuple[str, str]
     match = f"{HAS_BACKEND} == 0 && ct.new && {vip.ip} && {asked} && {vip.ip}.dst == {backend.address}{backend_port}"
     protocol = f", proto = {lb.protocol}" if vip.seen.port else ""
     facts = f'vip = "{vip.seen}", backend = "{backend}"{protocol}, timeout = {lb.affinity_s}'
-    return match, f"commit_lb_aff({facts}); /* drop */"
+    return match, f"commit_lb_aff({facts}); next;"

@@ -16,7 +16,7 @@ from pyovn.northd.corrections import STATUS_COLUMNS, corrections
 from pyovn.northd.faults import Write, by_subject
 from pyovn.northd.function_health import active
 from pyovn.northd.ipam import is_dynamic
-from pyovn.northd.key_positions import DATAPATHS, Reached, holder_of, position_ids
+from pyovn.northd.key_positions import DATAPATHS, datapath_ids, holder_of, position_ids
 from pyovn.northd.problems.hosts import REPORTED
 from pyovn.northd.router.advertisements import leased_prefixes
 from pyovn.northd.southbound.bfd import northbound_state
@@ -184,15 +184,19 @@ def troubles(db: Engine, ref: str) -> Iterator[WriteBack]:
             LEFT_OUT: "\n".join(report.left_out[:MAX_REPORTED]),
             **position_ids(db, DATAPATHS),
         }
-        ids = {key: value for key, value in (row.external_ids | reported).items() if value or key not in reported}
-        yield from _differing(row, external_ids=ids)
+        yield from _differing(row, external_ids=_with_own_ids(row.external_ids, reported))
 
 
-def last_port_key(db: Engine, scope: str) -> Iterator[WriteBack]:
-    """Stores the last tunnel key of a port in the `external_ids` of its switch or router."""
-    row = None if scope == DATAPATHS else holder_of(db, scope)
-    if row is not None and (ids := row.external_ids | position_ids(db, scope)) != row.external_ids:
+def tunnel_keys(db: Engine, ref: str) -> Iterator[WriteBack]:
+    """Stores the tunnel key of a switch or router, and the last key of its ports, in its `external_ids`."""
+    row = holder_of(db, ref)
+    if row is not None and (ids := _with_own_ids(row.external_ids, datapath_ids(db, ref))) != row.external_ids:
         yield WriteBack(type(row), row.uuid, "external_ids", tuple(sorted(ids.items())))
+
+
+def _with_own_ids(ids: dict[str, str], own: dict[str, str]) -> dict[str, str]:
+    """Add the keys that ovn-northd writes to some `external_ids`. An empty value removes its key."""
+    return {key: value for key, value in (ids | own).items() if value or key not in own}
 
 
 def reported_mistakes(rows: Iterable[nb.NBGlobal]) -> int:
@@ -221,7 +225,8 @@ WRITE_BACKS = each(
     (nb.NBGlobal, global_options),
     (nb.NBGlobal, progress),
     (nb.NBGlobal, troubles),
-    (Reached, last_port_key),
+    (nb.LogicalSwitch, tunnel_keys),
+    (nb.LogicalRouter, tunnel_keys),
 )
 """Every update that the northbound database is missing."""
 

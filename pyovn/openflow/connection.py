@@ -6,7 +6,6 @@ from __future__ import annotations
 
 import logging
 
-from pyovn import forward_members
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER, Close, Closed, Open, Opened, Slow
 from pyovn.core.value import replace
@@ -453,6 +452,3 @@ def _listed(versions: Sequence[int]) -> str:
     noun = "versions" if len(versions) > 1 else "version"
     numbers = ", ".join(f"{version:#04x}" for version in versions)
     return f"{noun} {numbers}"
-
-
-forward_members(Connection, say="send_message")

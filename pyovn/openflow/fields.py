@@ -6,7 +6,6 @@ of the same bits: `xreg0` of `reg0` and `reg1`, `dl_vlan` of `vlan_tci`, `udp_sr
 
 from __future__ import annotations
 
-from pyovn import forward
 from pyovn.core.value import Enum, Value
 from pyovn.openflow.versions import OF10, OF12, OF13, OF15
 from pyovn.packet import slot
@@ -499,6 +498,3 @@ def parse_short_subfield(text: str, context: str) -> Subfield:
     if header is None or header.experimenter:
         raise ValueError(f"{context}: experimenter OXM field '{text}' not supported")
     return found
-
-
-forward(__name__, Layout="pyovn.forwards.openflow:Layout")

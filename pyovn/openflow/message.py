@@ -5,7 +5,6 @@ Command-line tools import only the modules of `messages` that they need.
 
 from __future__ import annotations
 
-from pyovn import forward
 from pyovn.openflow.message_registry import Message
 from pyovn.openflow.messages.bundles import BundleAdd, BundleControl, BundleFlag, BundleKind
 from pyovn.openflow.messages.conntrack import CtFlush, CtFlushZone, CtTuple
@@ -177,6 +176,3 @@ __all__ = [
     "TableReason", "TableStats", "TableStatsReply", "TableStatsRequest", "TableStatus", "TlvCommand", "TlvMapping",
     "TlvTableMod", "TlvTableReply", "TlvTableRequest",
 ]  # fmt: skip
-
-
-forward(__name__, Experimenter="pyovn.forwards.framing:Experimenter", Port=f"{__name__}:PortDesc")

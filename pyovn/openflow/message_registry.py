@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from struct import Struct, error
 
-from pyovn import forward
 from pyovn.core.value import Value, replace
 from pyovn.openflow.error import NICIRA, ONF, Fault, OpenFlowError
 from pyovn.openflow.versions import OF10, OF15, version_range
@@ -190,6 +189,11 @@ def encode_parts(message: Message, version: int, xid: int, prefer: Collection[st
             raise
     name = message.__struct_fields__[0]
     entries = getattr(message, name)
+    if len(entries) == 1 and len(getattr(entries[0], "buckets", ())) > 1:
+        # A large group becomes several entries with the same id.
+        group = entries[0]
+        half = len(group.buckets) // 2
+        entries = replace(group, buckets=group.buckets[:half]), replace(group, buckets=group.buckets[half:])
     if len(entries) <= 1:
         import logging
 
@@ -274,10 +278,3 @@ def decode(data: bytes) -> tuple[int, int, Message]:
         return version, xid, message
     form, start = find_form(data)
     return version, xid, form.read(data, start)
-
-
-_MOVED = (
-    "decodes", "decodes_part", "decodes_vendor", "encodes", "frame", "part_frame", "unsupported", "vendor_frame",
-    "vendor_part_frame",
-)  # fmt: skip
-forward(__name__, **{name: f"pyovn.forwards.framing:{name}" for name in _MOVED})

@@ -12,8 +12,6 @@ import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from pyovn import forward
-
 BULK = 2_000
 """The number of rows above which pausing the garbage collector is worthwhile."""
 
@@ -38,6 +36,3 @@ def gc_paused(bulk: bool = True) -> Iterator[None]:
             gc.freeze()
         if was_enabled:
             gc.enable()
-
-
-forward(__name__, collector_at_rest=f"{__name__}:gc_paused")

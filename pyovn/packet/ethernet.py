@@ -5,7 +5,6 @@ from __future__ import annotations
 from struct import Struct
 from typing import NamedTuple
 
-from pyovn import forward
 from pyovn.packet.address import parse_mac
 from pyovn.packet.malformed import Malformed
 
@@ -57,6 +56,3 @@ def mac_from_text(text: str) -> int:
     if (mac := parse_mac(text)) is None:
         raise ValueError(f"{text}: not an Ethernet address")
     return mac
-
-
-forward(__name__, mac_text="pyovn.forwards.packet:mac_text")

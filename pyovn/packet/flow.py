@@ -9,7 +9,6 @@ from __future__ import annotations
 from struct import Struct
 from typing import Final, NamedTuple, TypeAlias
 
-from pyovn import forward
 from pyovn.packet import slot
 
 PacketFields: TypeAlias = list[int]
@@ -339,6 +338,3 @@ def _parse_neighbor_discovery(frame: bytes, flow: PacketFields, at: int, end: in
     flow[slot.ND_TARGET] = target
     flow[slot.ARP_SHA] = addresses[_SOURCE_LINK_ADDRESS]
     flow[slot.ARP_THA] = addresses[_TARGET_LINK_ADDRESS]
-
-
-forward(__name__, Flow="pyovn.packet.flow:PacketFields")

@@ -66,7 +66,14 @@ class _Writable:
 def setup(process: Process) -> None:
     """Open both files, serve them, and start compiling."""
     # Keep the history, so that reconnecting clients need not receive hundreds of thousands of flows again.
-    databases = DatabaseServer(process.network, disk_world(schemas.classes_for), remembers=True, trim=process.trim)
+    databases = DatabaseServer(
+        process.network,
+        disk_world(schemas.classes_for),
+        remembers=True,
+        trim=process.trim,
+        env=process.env,
+        in_background=process.background(),
+    )
     process.time_budget(databases.server.budget)
     process.at_exit.append(databases.close)
     # Refuse conversions, because ovn-northd needs exactly these schemas.

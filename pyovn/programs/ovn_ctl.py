@@ -34,7 +34,7 @@ from pyovn.services.database_files import check_backup, replace_file
 from pyovn.services.exclusive import exclusive, uninterrupted
 from pyovn.services.invitation import MAX_TOKEN, parse_token
 from pyovn.services.join import Membership, external_id, need_space, redeem, vsctl
-from pyovn.services.plain_text import switch_listener_warnings
+from pyovn.services.listener_warnings import switch_listener_warnings
 from pyovn.services.remove_host import remove_host
 from pyovn.services.southbound import Database
 from pyovn.services.tunnel_endpoint import LOOPBACK, check_options, check_own, choose_endpoint

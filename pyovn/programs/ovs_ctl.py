@@ -29,7 +29,7 @@ VSCTL_TIMEOUT_S = 60
 MAX_PROBLEMS = 10
 COMMANDS = (
     "start", "stop", "restart", "status", "version", "includes", "save-flows", "delete-transient-ports",
-    "record-hostname-if-not-set", "hand-over", "enable-protocol", "load-kmod",
+    "record-hostname-if-not-set", "hand-over", "enable-protocol", "load-kmod", "remove-guard",
     *(f"{verb}-ovs-ipsec" for verb in ("start", "stop", "restart", "status", "includes")),
 )  # fmt: skip
 
@@ -46,6 +46,7 @@ Commands:
   includes   for systemd units: exit with 0 if start would start a daemon
   save-flows [DIRECTORY]      save the flows of the running switch, also Open vSwitch's, for the next start or for DIRECTORY/restore
   hand-over                   before a gateway is stopped: leave its routers to a healthy standby, for at most 60 s
+  remove-guard                before a return to Open vSwitch: remove the ports' guard and the IPsec blocks, once the switch has stopped
   delete-transient-ports      delete ports with other_config:transient=true
   record-hostname-if-not-set  record the host's name, unless external_ids:hostname is set
   start-ovs-ipsec             start ovs-monitor-ipsec; also stop-, restart- and status-ovs-ipsec. Tunnels stay encrypted meanwhile
@@ -149,8 +150,8 @@ class Control:
         say("Restoring saved flows.")
         problems = saved_flows.restore(self.place.run, self._saved)
         try:
-            # Make the controllers reconnect and reinstall their flows. Upstream's ovn-controller and older pyovn
-            # releases do not wait for the restore, which may have overwritten their flows.
+            # Make the controllers reconnect and reinstall their flows. Upstream's ovn-controller does not wait
+            # for the restore, which may have overwritten its flows.
             service.ask(switch, "bridge/reconnect", patience_s=saved_flows.PATIENCE_S)
         except ServiceError as error:
             problems.append(f"the flows of controllers ({error})")
@@ -301,6 +302,17 @@ class Control:
         """Set external_ids:hostname, unless it is already set."""
         self._vsctl(*self._add_hostname())
 
+    def remove_guard(self) -> None:
+        """Let a running switch remove the guard and the tunnels' blocks when it exits. Otherwise remove them now."""
+        from pyovn.runtime.linux.ipsec_blocks import remove_blocks
+        from pyovn.vswitch.datapath.module.finisher import remove_guard
+
+        try:
+            service.ask(ovs.switch(self.settings, self.place), "dpif/remove-guard-at-exit")
+        except ServiceError:
+            remove_guard()
+            remove_blocks(self.place.run)
+
     def delete_transient_ports(self) -> None:
         """Delete the ports with `other_config:transient=true`, which should not outlive a restart."""
         for port in self._vsctl("--bare", "--columns=name", "find", "port", "other_config:transient=true").split():
@@ -383,6 +395,8 @@ def command(control: Control, words: Sequence[str]) -> int:
         case ("hand-over",):
             with exclusive(control.daemons, control.settings):
                 control.hand_over()
+        case ("remove-guard",):
+            control.remove_guard()
         case ("status",):
             return control.status()
         case ("includes",):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterator, Sequence
-from functools import cache, lru_cache
+from functools import cache
 
 from pyovn.cli.options import Option
 from pyovn.command_io.ending import entry_point
@@ -16,7 +16,7 @@ from pyovn.daemons.process import ProgramError
 from pyovn.daemons.real.program import Process, Program, run_program
 from pyovn.ovsdb.client.copy import Interest
 from pyovn.ovsdb.store import Store
-from pyovn.runtime import pki
+from pyovn.runtime.certificates import read_host_name
 from pyovn.runtime.strongswan import StrongSwan, StrongSwanError
 from pyovn.schemas import vswitch
 from pyovn.schemas.vswitch_settings import InterfaceOptions, SwitchSettings
@@ -34,8 +34,6 @@ CHECK_S, RETRY_S = 15.0, 2.0
 """`CHECK_S` is the interval at which certificates are reread and strongSwan's connections are checked; `RETRY_S`
 replaces it after a failure.
 """
-MAX_CERTIFICATES = 10_000
-"""The number of certificates whose names are cached."""
 
 log = logging.getLogger("ovs_monitor_ipsec")
 
@@ -47,7 +45,6 @@ class Monitor:
         self._process = process
         self._store = store
         self._strongswan = strongswan
-        self._name_in = lru_cache(maxsize=MAX_CERTIFICATES)(pki.name_in)
         self._tunnels: list[Tunnel] = []
         self._other_config: dict[str, str] = {}
         self._applied: Configuration | None = None
@@ -85,9 +82,8 @@ class Monitor:
             yield f"other_config:ipsec_skb_mark={mark!r} is not VALUE/MASK, and has no effect"
         for tunnel in self._tunnels:
             if tunnel.problem:
-                yield (
-                    f"tunnel {tunnel.row.name} {'is blocked' if tunnel.remote_ip else 'is in clear'}: {tunnel.problem}"
-                )
+                state = "is blocked" if tunnel.remote_ip else "cannot be encrypted"
+                yield f"tunnel {tunnel.row.name} {state}: {tunnel.problem}"
             unknown = (key for key in tunnel.row.options if key.startswith("ipsec_") and key not in IN_UDP)
             yield from (f"tunnel {tunnel.row.name}: options:{key} is not supported" for key in unknown)
 
@@ -96,9 +92,9 @@ class Monitor:
             text = self._process.read_text(path)
             if "-----BEGIN " not in text:
                 raise ValueError(f"{path} is not in PEM format")
-            return Pem(text, self._name_in(text) if "-----BEGIN CERTIFICATE" in text else "")
-        except (OSError, pki.PkiError) as error:
-            raise ValueError(f"{path}: {getattr(error, 'strerror', error)}") from None
+            return Pem(text, read_host_name(path) if "-----BEGIN CERTIFICATE" in text else "")
+        except OSError as error:
+            raise ValueError(f"{path}: {error.strerror}" if error.strerror else str(error)) from None
 
     def _apply(self, wanted: Configuration) -> None:
         """Configure strongSwan. Connections are also reloaded if a restarted IKE daemon has lost them."""

@@ -50,13 +50,20 @@ def _preload() -> None:
     from pyovn.runtime.linux.netdev import read_link
     from pyovn.vswitch.datapath.ebpf.compiled_programs import compiled
     from pyovn.vswitch.datapath.ebpf.kernel import PROGRAMS, UPCALL_TAP_NAME
+    from pyovn.vswitch.datapath.ebpf.program.guard import guard
+    from pyovn.vswitch.datapath.module.provider import NAME as MODULE_DATAPATH
 
     import_switch()
     # After an upgrade, the cached eBPF programs are outdated. With --user, the daemon would refuse new ones that root
     # has written.
-    if read_link(UPCALL_TAP_NAME) and not any(word.startswith("--user") for word in sys.argv):
+    if any(word.startswith("--user") for word in sys.argv):
+        return
+    rundir = str(ovs_paths(os.environ).rundir)
+    if read_link(UPCALL_TAP_NAME):
         for each in PROGRAMS:
-            compiled(each, str(ovs_paths(os.environ).rundir))
+            compiled(each, rundir)
+    if read_link(MODULE_DATAPATH):
+        compiled(guard, rundir)
 
 
 def program() -> Program:
@@ -101,7 +108,16 @@ def _set_up(process: Process) -> None:
             task.is_final = "--cleanup" in words
             return process.leave(words)
 
+        def remove_guard_at_exit(words: list[str]) -> str:
+            task.removes_guard = True
+            return ""
+
+        def show_unguarded(words: list[str]) -> str:
+            return "".join(f"{name}: {reason}\n" for name, reason in sorted(task.unguarded_ports().items()))
+
         process.commands.register("exit", leave, usage="[--cleanup]", max_args=1)
+        process.commands.register("dpif/remove-guard-at-exit", remove_guard_at_exit)
+        process.commands.register("dpif/show-unguarded", show_unguarded)
         offer_qos(process.commands, switch, task.worker)
         process.commands.register("upcall/show-compiled", lambda _: "true\n" if IS_COMPILED else "false\n")
         return task

@@ -8,8 +8,6 @@ from __future__ import annotations
 from collections.abc import Container
 from typing import Any, Final
 
-from pyovn import forward
-
 # The states of a cell. Their order matters: a cell whose state is above `CLEAN` is out of date.
 # They are not an enum, because every read of a query compares them, and mypyc compiles `Final` numbers as constants.
 FAILED: Final = -1
@@ -93,6 +91,3 @@ def invalidate(changed: Cell, spared: Container[Any] = ()) -> list[Cell]:
             cell.owner.wait(cell)
         stack += [(reader, SUSPECT) for reader in cell.readers]
     return spared_readers
-
-
-forward(__name__, stain=f"{__name__}:invalidate")

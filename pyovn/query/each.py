@@ -12,7 +12,6 @@ from dataclasses import replace
 from itertools import count
 from typing import Any, TypeVar
 
-from pyovn import forward
 from pyovn.query.declared import DEFERRED, Cross, Each, Index, Some, Source
 from pyovn.query.engine import Engine
 
@@ -69,6 +68,3 @@ def deferred(declared: D) -> D:
     Only other deferred collections may read it.
     """
     return replace(declared, order=declared.order + DEFERRED)
-
-
-forward(__name__, Difference="pyovn.query.declared:Difference")

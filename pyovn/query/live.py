@@ -17,7 +17,6 @@ from functools import partial
 from heapq import heappush
 from typing import Any, Final
 
-from pyovn import forward_members
 from pyovn.core.failure import log_skipped
 from pyovn.query.cell import DEAD, DIRTY, Cell
 from pyovn.query.declared import Cross, Declared, Difference, Each, Index
@@ -262,17 +261,3 @@ class Live:
         gained = [item for item, is_new in difference.items() if is_new]
         lost = [item for item, is_new in difference.items() if not is_new]
         return Difference(tuple(gained), tuple(lost))
-
-
-forward_members(
-    Live,
-    hear="record_change",
-    stir="schedule",
-    vouch="incref",
-    withdraw="decref",
-    crossings="products",
-    news="side_changes",
-    restless="heap",
-    stirred="is_scheduled",
-    taken="difference",
-)

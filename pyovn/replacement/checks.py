@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -11,12 +11,12 @@ from pathlib import Path
 from pyovn.catalogue.releases import OWN_RELEASE, REPLACED_OVN, REPLACED_SWITCH
 from pyovn.diagnostics.tools.doctor.replaced import SCHEMAS
 from pyovn.diagnostics.tools.doctor.system import CannotCheck, failure_of
-from pyovn.replacement import central_checks, host_checks, packages
+from pyovn.replacement import central_checks, host_checks, ipsec, packages, rule_checks
 from pyovn.replacement.command_lines import command_line
 from pyovn.replacement.downgrade import concerns_of_downgrade
 from pyovn.replacement.installation import Installation
 from pyovn.replacement.ownership import first_exposure, own_code
-from pyovn.replacement.results import Concern, Obstacle, Step, Unsafe
+from pyovn.replacement.results import Concern, Obstacle, StandingObstacle, Step
 
 Check = Callable[[Installation], Iterator[Concern]]
 
@@ -27,8 +27,13 @@ _TO_PYOVN: dict[str, dict[str, Check]] = {
         "version pin": host_checks.version_pin,
         "settings": host_checks.controller_settings,
         "logical flows": host_checks.logical_flows,
+        "port security": rule_checks.ports_for_own_controller,
     },
-    "ovs-vswitchd": {"datapath": host_checks.datapath, "settings": host_checks.switch_settings},
+    "ovs-vswitchd": {
+        "datapath": host_checks.datapath,
+        "settings": host_checks.switch_settings,
+        "IPsec": ipsec.unencrypted_tunnels,
+    },
     "ovsdb-server": {"database files": central_checks.served_files},
     SCHEMAS: {
         "conversion": central_checks.conversion,
@@ -39,16 +44,18 @@ _TO_PYOVN: dict[str, dict[str, Check]] = {
     "ovn-northd": {
         "hosts": central_checks.hosts,
         "features": central_checks.northbound_features,
+        "faulty rules": rule_checks.rows_for_own_northd,
         "southbound schema": central_checks.southbound_schema,
         "backups": central_checks.earlier_backups,
     },
 }
+_TO_NEWER_BUILD: dict[str, dict[str, Check]] = {"ovs-vswitchd": {"IPsec": ipsec.unencrypted_tunnels}}
 _TO_UPSTREAM: dict[str, dict[str, Check]] = {
     "ovn-controller": {"releases": host_checks.original_controller},
     "ovs-vswitchd": {"datapath": host_checks.datapath},
     "ovsdb-server": {},
     SCHEMAS: {"conversion": central_checks.original_schemas, "options": central_checks.leftover_override},
-    "ovn-northd": {"releases": central_checks.original_northd},
+    "ovn-northd": {"releases": central_checks.original_northd, "faulty rules": rule_checks.rows_for_original_northd},
 }
 _KEEPING_CHANGES: dict[str, dict[str, Check]] = {SCHEMAS: {"conversion": concerns_of_downgrade}, "ovn-northd": {}}
 """These take the place of the checks in `_TO_UPSTREAM`, if the databases are converted to the older schemas."""
@@ -56,8 +63,17 @@ _KEEPING_CHANGES: dict[str, dict[str, Check]] = {SCHEMAS: {"conversion": concern
 
 def run_checks(installation: Installation, step: Step, *, to_pyovn: bool, keeps_changes: bool) -> None:
     """Add the results to the step."""
+    _run(_checks_of(step.program, to_pyovn=to_pyovn, keeps_changes=keeps_changes), installation, step)
+
+
+def run_upgrade_checks(installation: Installation, step: Step) -> None:
+    """Like `run_checks`, for a daemon that runs an earlier build of pyovn."""
+    _run(_TO_NEWER_BUILD.get(step.program, {}), installation, step)
+
+
+def _run(checks: Mapping[str, Check], installation: Installation, step: Step) -> None:
     reasons: dict[str, list[str]] = {}
-    for name, check in _checks_of(step.program, to_pyovn=to_pyovn, keeps_changes=keeps_changes).items():
+    for name, check in checks.items():
         try:
             for concern in check(installation):
                 (step.obstacles if isinstance(concern, Obstacle) else step.warnings).append(concern)
@@ -83,7 +99,9 @@ def check_ownership(installation: Installation, step: Step) -> None:
         return
     if exposure:
         problem = f"{exposure.users} can change {exposure.path}, and so decide what root runs"
-        step.obstacles.append(Unsafe(problem, "let only root write there; unpack the bundle anew in /opt, as root"))
+        step.obstacles.append(
+            StandingObstacle(problem, "let only root write there; unpack the bundle anew in /opt, as root")
+        )
 
 
 def conflicts(installation: Installation, program: str, afterwards: Collection[str]) -> Iterator[Concern]:

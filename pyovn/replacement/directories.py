@@ -7,6 +7,9 @@ import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from pyovn.core.paths import ovn_paths, ovs_paths
+from pyovn.diagnostics.tools.doctor.replaced import PREFIXES
+
 _LIBRARIES = {"OVS": "share/openvswitch/scripts/ovs-lib", "OVN": "share/ovn/scripts/ovn-lib"}
 
 
@@ -36,3 +39,15 @@ def use_directories(directories: Mapping[str, str]) -> None:
     for variable, directory in directories.items():
         if not any(map(given.get, overriding(variable))):
             os.environ[variable] = directory
+
+
+def directories_in_use() -> dict[str, str]:
+    """The directories of the first usual installation that the running daemons may belong to."""
+    return directories_in([prefix for prefix in PREFIXES if _may_be_in_use(directories_in([prefix]))])
+
+
+def _may_be_in_use(directories: Mapping[str, str]) -> bool:
+    """A forgotten installation in /usr/local must not hide the daemons that have the usual run directories."""
+    usual = [ovs_paths(os.environ).rundir, ovn_paths(os.environ).rundir]
+    own = [os.path.realpath(path) for variable, path in directories.items() if variable.endswith("_RUNDIR")]
+    return not any(map(os.path.isdir, usual)) or any(os.path.realpath(path) in own for path in usual)

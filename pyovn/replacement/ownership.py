@@ -17,6 +17,7 @@ from pyovn.replacement.contents import current_bundle
 _WRITABLE_BY_OTHERS = stat.S_IWGRP | stat.S_IWOTH
 """The bits of the group are also the mask of an ACL, so they show the rights that an ACL gives."""
 _MAX_LINKS = 40
+_ROOT = 0
 
 
 class Exposure(NamedTuple):
@@ -48,7 +49,7 @@ def first_exposure(paths: Iterable[Path], owner: int) -> Exposure | None:
 
 class _Walk:
     def __init__(self, owner: int) -> None:
-        self._trusted = {0, owner}
+        self._trusted = {_ROOT, owner}
         self._left: list[Path] = []
         """Paths that have been reached safely. None of their components is a link."""
 

@@ -19,8 +19,8 @@ class Obstacle(Concern):
     """A concern that means an outage or lost data."""
 
 
-class Unsafe(Obstacle):
-    """An obstacle that would let another user act as root. It also applies to a step that is only repeated."""
+class StandingObstacle(Obstacle):
+    """An obstacle that also applies to a step that is only repeated, as after an upgrade of the bundle."""
 
 
 @dataclass

@@ -6,10 +6,11 @@ import os
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 
+from pyovn.core.paths import ovs_paths
 from pyovn.diagnostics.tools.doctor.replaced import SCHEMAS
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.replacement import ReplacementError, packages
-from pyovn.replacement.checks import check_ownership, conflicts, run_checks
+from pyovn.replacement.checks import check_ownership, conflicts, run_checks, run_upgrade_checks
 from pyovn.replacement.contents import schema_for, script_for
 from pyovn.replacement.downgrade import Downgrade
 from pyovn.replacement.files import State
@@ -19,6 +20,8 @@ from pyovn.replacement.processes import Running
 from pyovn.replacement.restarts import is_outdated, restart_commands
 from pyovn.replacement.results import Concern, Step
 from pyovn.replacement.writing import write_file
+from pyovn.runtime.linux.ipsec_blocks import remove_blocks
+from pyovn.vswitch.datapath.module.finisher import remove_guard
 
 ORDER = ("ovn-controller", "ovs-vswitchd", "ovsdb-server", SCHEMAS, "ovn-northd")
 """Hosts come first, because a controller understands older logical flows, but not newer ones."""
@@ -82,6 +85,8 @@ def _judged(installation: Installation, program: str, afterwards: Collection[str
     if not is_done:
         if not is_running:
             run_checks(installation, step, to_pyovn=to_pyovn, keeps_changes=keeps_changes)
+        elif to_pyovn:
+            run_upgrade_checks(installation, step)
         step.obstacles = step.obstacles or list(conflicts(installation, program, afterwards))
     if to_pyovn and (program != SCHEMAS or installation.needs_schemas):
         check_ownership(installation, step)
@@ -161,4 +166,19 @@ def restore(installation: Installation, programs: Sequence[str], *, keeps_change
     for program in programs:
         for file in installation.files(program):
             file.restore()
+    if "ovs-vswitchd" in programs:
+        _remove_guard(installation)
     return backups
+
+
+def _remove_guard(installation: Installation) -> None:
+    """Upstream's switch would never remove the guard of a former port, or the block of a tunnel without IPsec.
+
+    A running switch of pyovn keeps both until it exits.
+    """
+    try:
+        installation.host.system.ask("ovs-vswitchd", "dpif/remove-guard-at-exit")
+    except CannotCheck:
+        if installation.uses_kernel_module:
+            remove_guard()
+        remove_blocks(ovs_paths(os.environ).rundir)

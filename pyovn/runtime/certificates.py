@@ -33,20 +33,41 @@ class Certificate(NamedTuple):
 
 def certificate_of(fields: Mapping[str, Any]) -> Certificate:
     """The certificate that `SSLSocket.getpeercert` describes."""
-    name = next((value for part in fields["subject"] for key, value in part if key == "commonName"), "")
     begins, ends = (ssl.cert_time_to_seconds(fields[key]) for key in ("notBefore", "notAfter"))
-    return Certificate(name.partition(" id:")[0], fields["serialNumber"], begins, ends)
+    return Certificate(_common_name(fields).partition(" id:")[0], fields["serialNumber"], begins, ends)
+
+
+def _common_name(fields: Mapping[str, Any]) -> str:
+    return next((value for part in fields["subject"] for key, value in part if key == "commonName"), "")
 
 
 def read_certificate(file: str | Path) -> Certificate:
     """The first certificate of a PEM file; `OSError` if there is none."""
-    # Use a private function of `ssl`: the standard library has no other reader of certificate files, and running
-    # `openssl` would block a daemon.
+    return certificate_of(_read_fields(file))
+
+
+def read_common_name(file: str) -> str:
+    """The whole common name of a PEM file's certificate, with any id."""
+    return _common_name(_read_fields(file))
+
+
+def read_host_name(file: str) -> str:
+    """The DNS name of a PEM file's certificate that equals its common name, or else its first; empty if it has none."""
+    fields = _read_fields(file)
+    names: list[str] = [value for kind, value in fields.get("subjectAltName", ()) if kind == "DNS"]
+    common_name = _common_name(fields)
+    return common_name if common_name in names else next(iter(names), "")
+
+
+def _read_fields(file: str | Path) -> Mapping[str, Any]:
+    # Use a private function of `ssl`: the standard library has no other reader of certificate files, and `cryptography`
+    # would add 12 MB to each daemon.
     module: Any = ssl
     try:
-        return certificate_of(module._ssl._test_decode_cert(str(file)))
+        fields: Mapping[str, Any] = module._ssl._test_decode_cert(str(file))
     except ssl.SSLError:
         raise OSError(f"{file}: no certificate can be read from this file") from None
+    return fields
 
 
 class Revocation(NamedTuple):

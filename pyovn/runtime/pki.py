@@ -1,57 +1,31 @@
 """Certificate authorities for switches and controllers, in the file layout of upstream's ovs-pki.
 
-`openssl` does the cryptography.
+`signing.py` does the cryptography. Each function imports it when it runs, so that commands that make no certificate
+start quickly.
 """
 
 from __future__ import annotations
 
+import hashlib
 import os
 import re
-import shutil
-import subprocess
 import time
 import uuid
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
 from pathlib import Path
-from tempfile import NamedTemporaryFile, TemporaryDirectory
 
 from pyovn.core.tls_settings import revocation_file
 from pyovn.runtime.certificates import Certificate, is_revoked, read_certificate, read_revocations
+from pyovn.runtime.io.whole_files import write_whole
 
 AUTHORITIES = {"controller": "controllerca", "switch": "switchca"}
-DAYS = "3650"
+DAYS = 3650
 BITS = 2048
 UNIT = "Open vSwitch certifier"
 
 MAX_NAME = 64
 """The maximum length of a common name (RFC 5280, appendix A.1)."""
-
-REQUEST = """\
-[req]
-prompt = no
-utf8 = yes
-distinguished_name = name
-[name]
-O = Open vSwitch
-OU = {unit}
-CN = {name}
-[authority]
-basicConstraints = critical, CA:true
-keyUsage = critical, keyCertSign, cRLSign
-subjectKeyIdentifier = hash
-[request]
-subjectAltName = @names
-[member]
-basicConstraints = CA:false
-subjectAltName = @names
-subjectKeyIdentifier = hash
-authorityKeyIdentifier = keyid
-[names]
-DNS = {dns}
-"""
-"""The configuration of `openssl req`. The organization must be "Open vSwitch", because CAs created by upstream's
-ovs-pki sign only such requests.
-"""
 
 SIGNING = f"""\
 [ca]
@@ -81,35 +55,24 @@ class PkiError(Exception):
     """An error, with its message for the user."""
 
 
-def openssl(*words: str, text: str = "") -> str:
-    """Run openssl with `text` as its input; returns its output."""
-    if shutil.which("openssl") is None:
-        raise PkiError("openssl is missing (Debian: apt install openssl)")
-    done = subprocess.run(
-        ["openssl", *words], input=text, capture_output=True, text=True, errors="replace", check=False
-    )
-    if done.returncode:
-        lines = done.stderr.strip().splitlines()
-        reason = next((line for line in lines if "error" in line.lower()), "failed")
-        raise PkiError(f"openssl {words[0]}: {reason}")
-    return done.stdout
+@contextmanager
+def _about(what: object) -> Iterator[None]:
+    """Turn an error of `signing` into a `PkiError` that names a file or an action."""
+    try:
+        yield
+    except ValueError as error:
+        raise PkiError(f"{what}: {error}") from None
 
 
-def _configuration(folder: str, unit: str, name: str, dns: str) -> str:
-    file = Path(folder, "openssl.cnf")
-    file.write_text(REQUEST.format(unit=unit, name=_quoted(name), dns=_quoted(dns)))
-    return str(file)
-
-
-def _quoted(text: str) -> str:
-    """Quote a value so that openssl's configuration parser takes it literally."""
-    return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
+def _read(file: str | Path) -> str:
+    """The text of a PEM file, which may have any other text around its blocks."""
+    return Path(file).read_text(errors="replace")
 
 
 def _subject_of(name: str) -> str:
     """The certificate's subject name: the last component of the path `name`."""
     subject = Path(name).name
-    if not 0 < len(subject) <= MAX_NAME or not subject.isprintable():
+    if not 0 < len(subject.encode(errors="replace")) <= MAX_NAME or not subject.isprintable():
         raise PkiError(f"{subject!r}: a certificate's name has 1 to {MAX_NAME} printable characters")
     return subject
 
@@ -122,14 +85,10 @@ def _free(*files: Path, force: bool) -> None:
 
 
 def _new_key(file: Path, bits: int) -> None:
-    """Make a private key that only its owner can read, also while it is written."""
-    file.unlink(missing_ok=True)
-    before = os.umask(0o077)
-    try:
-        openssl("genrsa", "-out", str(file), str(bits))
-        file.chmod(0o600)
-    finally:
-        os.umask(before)
+    from pyovn.runtime import signing
+
+    with _about(file):
+        write_whole(file, signing.new_key(bits), is_private=True)
 
 
 def make_authorities(pki: Path, bits: int, *, force: bool) -> None:
@@ -145,6 +104,8 @@ def make_authority(pki: Path, kind: str, bits: int) -> None:
 
     Its certificate is written last, so its presence means that the CA is complete.
     """
+    from pyovn.runtime import signing
+
     authority = AUTHORITIES[kind]
     private = pki / authority / "private"
     private.mkdir(parents=True, exist_ok=True)
@@ -153,24 +114,9 @@ def make_authority(pki: Path, kind: str, bits: int) -> None:
     (pki / authority / "newcerts").mkdir(exist_ok=True)
     (pki / authority / "index.txt").write_text("")
     (pki / authority / "ca.cnf").write_text(SIGNING)
-    with TemporaryDirectory() as folder:
-        name = f"OVS {authority} CA Certificate ({time.strftime('%Y %b %d %H:%M:%S')})"
-        configuration = _configuration(folder, authority, name, "none")
-        certificate = openssl(
-            "req",
-            "-x509",
-            "-new",
-            "-config",
-            configuration,
-            "-extensions",
-            "authority",
-            "-sha512",
-            "-days",
-            DAYS,
-            "-key",
-            str(private / "cakey.pem"),
-        )
-    write(pki / authority / "cacert.pem", certificate, is_private=False)
+    name = f"OVS {authority} CA Certificate ({time.strftime('%Y %b %d %H:%M:%S')})"
+    certificate = signing.new_authority(_read(private / "cakey.pem"), authority, name, DAYS)
+    write_whole(pki / authority / "cacert.pem", certificate, is_private=False)
 
 
 def request(name: str, bits: int, *, force: bool, is_unique: bool) -> None:
@@ -183,16 +129,17 @@ def request(name: str, bits: int, *, force: bool, is_unique: bool) -> None:
     _free(key, wanted, force=force)
     subject = _subject_of(name)
     with_id = f"{subject} id:{uuid.uuid4()}"
-    common = subject if is_unique or len(with_id) > MAX_NAME else with_id
+    common = subject if is_unique or len(with_id.encode()) > MAX_NAME else with_id
     _new_key(key, bits)
     wanted.write_text(request_for(key, subject, common))
 
 
 def request_for(key: Path, subject: str, common: str = "") -> str:
     """The PEM text of a certificate request for an existing key."""
-    with TemporaryDirectory() as folder:
-        configuration = _configuration(folder, UNIT, common or subject, subject)
-        return openssl("req", "-new", "-config", configuration, "-reqexts", "request", "-key", str(key))
+    from pyovn.runtime import signing
+
+    with _about(key):
+        return signing.new_request(_read(key), UNIT, common or subject, subject)
 
 
 def authority_of(pki: Path, kind: str) -> Path:
@@ -213,28 +160,27 @@ def sign(name: str, pki: Path, kind: str, *, force: bool) -> None:
     if not wanted.exists():
         raise PkiError(f"{wanted} does not exist")
     _free(certificate, force=force)
-    certificate.write_text(_sign_request(wanted.read_text(), _subject_of(name), authority)[0])
+    certificate.write_text(_sign_request(_read(wanted), _subject_of(name), authority)[0])
 
 
-def _fresh() -> tuple[str, ...]:
-    """The options of `openssl x509` for a new serial number and a validity period that begins now."""
-    return "-set_serial", f"0x{uuid.uuid4().hex}", "-sha512", "-days", DAYS
+def _certificate_and_key(authority: Path) -> tuple[str, str]:
+    return _read(authority / "cacert.pem"), _read(authority / "private" / "cakey.pem")
 
 
 def _sign_request(wanted: str, dns: str, authority: Path) -> tuple[str, Certificate]:
     """Sign the text of a request, and record the result in `newcerts` and `index.txt`, as `openssl ca` does."""
-    signer = "-CA", str(authority / "cacert.pem"), "-CAkey", str(authority / "private" / "cakey.pem")
-    with TemporaryDirectory() as folder:
-        extensions = "-extfile", _configuration(folder, "", "", dns), "-extensions", "member"
-        text = openssl("x509", "-req", *signer, *extensions, *_fresh(), text=wanted)
-    output = openssl("x509", "-noout", "-serial", "-subject", "-nameopt", "compat", text=text)
-    serial, subject = (line.partition("=")[2] for line in output.splitlines())
-    copy = authority / "newcerts" / f"{serial}.pem"
+    from pyovn.runtime import signing
+
+    with _about(f"{authority} cannot sign"):
+        text = signing.issued(wanted, dns, _certificate_and_key(authority), DAYS)
+    copy = authority / "newcerts" / f"{signing.serial_of(text)}.pem"
     copy.parent.mkdir(exist_ok=True)
-    write(copy, text, is_private=False)
+    write_whole(copy, text, is_private=False)
     certificate = read_certificate(copy)
+    subject = "".join(f"/{key}={value}" for key, value in signing.subject_of_certificate(text))
+    one_field = subject.encode("unicode_escape").decode()
     with (authority / "index.txt").open("a") as index:
-        index.write(f"V\t{_index_time(certificate.ends)}\t\t{serial}\tunknown\t{subject}\n")
+        index.write(f"V\t{_index_time(certificate.ends)}\t\t{certificate.serial}\tunknown\t{one_field}\n")
     return text, certificate
 
 
@@ -252,16 +198,20 @@ def record_revoked(authority: Path, serials: Collection[str]) -> None:
     for fields in entries:
         if len(fields) > 3 and fields[0] == "V" and fields[3] in serials:
             fields[0], fields[2] = "R", _index_time(time.time())
-    write(index, "".join("\t".join(fields) + "\n" for fields in entries), is_private=False)
+    write_whole(index, "".join("\t".join(fields) + "\n" for fields in entries), is_private=False)
 
 
 def requested_name(wanted: str) -> str:
     """The host name in a PEM certificate request; empty unless its subject has exactly the form that `request_for`
     produces.
     """
-    subject = openssl("req", "-noout", "-subject", "-nameopt", "RFC2253", text=wanted).strip()
-    found = re.fullmatch(rf"subject=CN=([\w.-]+),OU={UNIT},O=Open vSwitch", subject)
-    return found[1] if found else ""
+    from pyovn.runtime import signing
+
+    with _about("the request is invalid"):
+        subject = signing.subject_of_request(wanted)
+    name = dict(subject).get("CN", "")
+    is_usual = subject == [("O", signing.ORGANIZATION), ("OU", UNIT), ("CN", name)]
+    return name if is_usual and re.fullmatch(r"[\w.-]+", name, re.ASCII) else ""
 
 
 def certify(wanted: str, host: str, pki: Path) -> tuple[str, Certificate]:
@@ -279,115 +229,85 @@ def renewed(certificate: str, key: str, pki: Path, kind: str) -> str:
 
     Its validity begins now.
     """
-    wanted = openssl("x509", "-x509toreq", "-in", certificate, "-signkey", key)
+    from pyovn.runtime import signing
+
+    with _about(certificate):
+        wanted = signing.request_to_renew(_read(certificate), _read(key))
     return _sign_request(wanted, read_certificate(certificate).name, authority_of(pki, kind))[0]
 
 
 def renewed_authority(pki: Path, kind: str) -> str:
     """Like `renewed`, for an authority's own certificate."""
+    from pyovn.runtime import signing
+
     authority = authority_of(pki, kind)
-    return openssl(
-        "x509", "-in", str(authority / "cacert.pem"), "-signkey", str(authority / "private" / "cakey.pem"), *_fresh()
-    )
-
-
-def write(file: Path, text: str, *, is_private: bool) -> None:
-    """Replace a file atomically and durably.
-
-    A private file is readable only by its owner, even while it is being written.
-    """
-    write_all({file: text}, private=file if is_private else None)
-
-
-def write_all(texts: Mapping[Path, str], *, private: Path | None = None, owner: tuple[int, int] = (-1, -1)) -> None:
-    """Like `write`, for several files, none of which is replaced until all have been written.
-
-    `owner` has the user and group ids for the `private` one.
-    """
-    written: dict[Path, Path] = {}
-    try:
-        for file, text in texts.items():
-            with NamedTemporaryFile("w", encoding="utf-8", dir=file.parent, prefix=".", delete=False) as new:
-                written[file] = Path(new.name)
-                new.write(text)
-                new.flush()
-                os.fchmod(new.fileno(), 0o600 if file == private else 0o644)
-                os.fchown(new.fileno(), *(owner if file == private else (-1, -1)))
-                os.fsync(new.fileno())
-        for file, temporary in written.items():
-            temporary.replace(file)
-    except OSError as error:
-        raise OSError(error.errno, error.strerror, str(file)) from None
-    finally:
-        for temporary in written.values():
-            temporary.unlink(missing_ok=True)
-    for parent in {file.parent for file in texts}:
-        folder = os.open(parent, os.O_RDONLY)
-        try:
-            os.fsync(folder)
-        finally:
-            os.close(folder)
+    with _about(authority):
+        return signing.renewed_authority(*_certificate_and_key(authority), DAYS)
 
 
 def self_sign(name: str, *, force: bool) -> None:
     """Sign a request with its own key."""
+    from pyovn.runtime import signing
+
     certificate = Path(f"{name}-cert.pem")
     _free(certificate, force=force)
-    with TemporaryDirectory() as folder:
-        openssl(
-            "x509",
-            "-req",
-            "-in",
-            f"{name}-req.pem",
-            "-signkey",
-            f"{name}-privkey.pem",
-            "-sha512",
-            "-days",
-            DAYS,
-            "-extfile",
-            _configuration(folder, "", "", _subject_of(name)),
-            "-extensions",
-            "member",
-            "-out",
-            str(certificate),
-        )
+    with _about(name):
+        text = signing.self_signed(_read(f"{name}-req.pem"), _subject_of(name), _read(f"{name}-privkey.pem"), DAYS)
+    certificate.write_text(text)
+
+
+def is_issued_by(certificate: str, ca_cert: Path) -> bool:
+    """Whether a CA has signed the certificate in a file, even if either has expired."""
+    from pyovn.runtime import signing
+
+    with _about(f"{certificate} or {ca_cert}"):
+        return signing.is_issued_by(_read(certificate), _read(ca_cert))
 
 
 def verify(name: str, pki: Path, kind: str) -> str:
-    """Check that a certificate comes from an authority, and has not been revoked."""
+    """Check that a certificate comes from an authority, is valid now, and has not been revoked."""
     ca_cert = authority_of(pki, kind) / "cacert.pem"
     file = f"{name}-cert.pem"
-    output = openssl("verify", "-CAfile", str(ca_cert), file)
+    if not is_issued_by(file, ca_cert):
+        raise PkiError(f"{file}: the certificate was not signed by {ca_cert}")
+    for each in (file, ca_cert):
+        period = read_certificate(each)
+        if time.time() < period.begins:
+            raise PkiError(f"{each}: the certificate is not yet valid")
+        if time.time() > period.ends:
+            raise PkiError(f"{each}: the certificate has expired")
     try:
         revocations = read_revocations(revocation_file(str(ca_cert)))
     except ValueError as error:
         raise PkiError(str(error)) from None
     if is_revoked(certificate := read_certificate(file), revocations):
         raise PkiError(f"{file}: the certificate of {certificate.name} has been revoked")
-    return output
+    return f"{file}: OK\n"
 
 
 def name_in(certificate: str) -> str:
-    """The host name of a PEM certificate: the DNS name that equals its common name, or else its first DNS name; empty
-    if it has no DNS names.
-    """
-    output = openssl(
-        "x509", "-noout", "-subject", "-nameopt", "sep_multiline", "-ext", "subjectAltName", text=certificate
-    )
-    names: list[str] = re.findall(r"DNS:([^,\n]+)", output)
-    return next((name for name in names if f" CN={name}\n" in output), "".join(names[:1]))
+    """The common name in the PEM text of a certificate."""
+    from pyovn.runtime import signing
+
+    return dict(signing.subject_of_certificate(certificate)).get("CN", "")
+
+
+def der_of(file: str) -> bytes:
+    """The first certificate of a PEM file, in the form that TLS sends."""
+    from pyovn.runtime import signing
+
+    with _about(file):
+        return signing.der_of(_read(file))
 
 
 def fingerprint(file: str) -> str:
-    """The SHA-1 fingerprint of a certificate, or of any other file."""
+    """The SHA-1 fingerprint of a certificate, or of any other file. As in upstream, only the former is in capitals."""
     try:
-        text = Path(file).read_text()
+        data = Path(file).read_bytes()
     except OSError as error:
         raise PkiError(f"{file}: {error.strerror}") from None
-    if "-BEGIN CERTIFICATE-" in text:
-        found = (
-            openssl("x509", "-noout", "-in", file, "-fingerprint", "-sha1").partition("=")[2].strip().replace(":", "")
-        )
+    if b"-BEGIN CERTIFICATE-" in data:
+        digest = hashlib.sha1(der_of(file)).hexdigest().upper()
     else:
-        found = openssl("dgst", "-sha1", "-r", file).split()[0]
-    return f"{file}\t{time.ctime(os.path.getmtime(file))}\n\tfingerprint {found}\n"
+        digest = hashlib.sha1(data).hexdigest()
+    return f"{file}\t{time.ctime(os.path.getmtime(file))}\n\tfingerprint {digest}\n"

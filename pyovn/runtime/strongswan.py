@@ -12,7 +12,7 @@ import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
-from pyovn.runtime import pki
+from pyovn.runtime.io.whole_files import write_whole
 
 FOLDERS = ("conf.d", "private", "x509", "x509ca")
 
@@ -40,7 +40,7 @@ class StrongSwan:
             for name, text in files.items():
                 path = self._folder / name
                 path.parent.mkdir(parents=True, exist_ok=True)
-                pki.write(path, text, is_private=True)
+                write_whole(path, text, is_private=True)
             for path in [path for directory in FOLDERS for path in (self._folder / directory).glob(f"{self._prefix}*")]:
                 if str(path.relative_to(self._folder)) not in files:
                     path.unlink()

@@ -8,8 +8,6 @@ warnings and the manual.
 
 from __future__ import annotations
 
-from pyovn import forward
-
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -95,10 +93,3 @@ def schema_of_file(path: str) -> DatabaseSchema | None:
 
     module = FILES.get(path.rpartition("/")[2])
     return None if module is None else schema_of(_module(module))
-
-
-forward(
-    __name__,
-    **{name: f"pyovn.ovsdb.row:{name}" for name in ("Table", "schema_of", "tables_for", "tables_of")},
-    **{name: f"pyovn.ovsdb.data.schema:{name}" for name in ("DatabaseSchema", "canonical")},
-)

@@ -782,6 +782,11 @@ class SwitchIds(Settings, of="Logical_Switch.external_ids"):
     NB_Global.
     """
 
+    ovn_tunnel_key = Text("ovn-tunnel-key", "KEY", only_here=True)
+    """Written by ovn-northd once the network has hosts: this row's own tunnel key, which it gets again after the loss
+    of the southbound database.
+    """
+
 
 class SwitchPortIds(Settings, of="Logical_Switch_Port.external_ids"):
     """Keys that a CMS sets to give the port a human-readable name."""
@@ -799,6 +804,11 @@ class RouterIds(Settings, of="Logical_Router.external_ids"):
     ovn_last_tunnel_key = Text("ovn-last-tunnel-key", "KEY[/LAPS]", only_here=True)
     """Written by ovn-northd once the network has hosts: the last tunnel key that it gave a port here, as in
     NB_Global.
+    """
+
+    ovn_tunnel_key = Text("ovn-tunnel-key", "KEY", only_here=True)
+    """Written by ovn-northd once the network has hosts: this row's own tunnel key, which it gets again after the loss
+    of the southbound database.
     """
 
 

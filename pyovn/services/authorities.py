@@ -23,6 +23,7 @@ from pyovn.runtime.certificates import (
     read_certificate,
     read_revocations,
 )
+from pyovn.runtime.io.whole_files import write_whole
 from pyovn.services.commands import ServiceError
 
 HOSTS, CENTRAL = "switch", "controller"
@@ -110,8 +111,8 @@ class Authorities:
 
     def _store(self, revocations: dict[str, Revocation]) -> None:
         # Write the marker after the list, because a server that finds only the marker refuses all hosts.
-        pki.write(Path(self.revocation_file), format_revocations(revocations), is_private=False)
-        pki.write(Path(revocation_marker(self.revocation_file)), "", is_private=False)
+        write_whole(Path(self.revocation_file), format_revocations(revocations), is_private=False)
+        write_whole(Path(revocation_marker(self.revocation_file)), "", is_private=False)
         pki.record_revoked(
             self.ca_cert(HOSTS).parent, {each.serial for each in self.issued() if is_revoked(each, revocations)}
         )

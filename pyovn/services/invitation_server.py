@@ -20,6 +20,7 @@ import ssl
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from io import TextIOWrapper
 from pathlib import Path
 from typing import NamedTuple
 
@@ -27,6 +28,7 @@ from pyovn.cli.services.settings import Folders
 from pyovn.core.number import whole_number
 from pyovn.runtime import pki
 from pyovn.runtime.certificates import certificate_of, mark_revocations
+from pyovn.runtime.io.log_files import open_log
 from pyovn.services import service
 from pyovn.services.authorities import HOSTS, Authorities
 from pyovn.services.commands import ServiceError, warn
@@ -180,6 +182,11 @@ def stop(folders: Folders) -> None:
                 _end_server(file)
 
 
+class _Log(logging.handlers.WatchedFileHandler):
+    def _open(self) -> TextIOWrapper:
+        return open_log(self.baseFilename)
+
+
 def _detach(log_file: str, kept: tuple[int, int]) -> None:
     """Detach from the terminal, and close the inherited descriptors except `kept`, so that the server does not keep the
     command's locks.
@@ -191,7 +198,7 @@ def _detach(log_file: str, kept: tuple[int, int]) -> None:
         with suppress(OSError):
             os.close(number)
     # The server has no control socket through which logrotate could make it reopen the file.
-    handler = logging.handlers.WatchedFileHandler(log_file)
+    handler = _Log(log_file)
     logging.basicConfig(
         handlers=[handler], level=logging.INFO, format="%(asctime)s|%(levelname)s|%(message)s", force=True
     )

@@ -5,7 +5,6 @@ gets a certificate. Also `list-invitations` and `cancel-invitation`.
 from __future__ import annotations
 
 import os
-import ssl
 import time
 from collections.abc import Sequence
 from contextlib import suppress
@@ -23,8 +22,8 @@ from pyovn.services.authorities import CENTRAL, HOSTS, Authorities
 from pyovn.services.commands import ServiceError, say, warn
 from pyovn.services.invitation import HOST_NAME, PORT, Token, fingerprint_of, format_token
 from pyovn.services.invitation_server import Record
+from pyovn.services.listener_warnings import ovn_listener_warnings, switch_listener_warnings
 from pyovn.services.open_invitations import Invitation, Invitations
-from pyovn.services.plain_text import ovn_listener_warnings, switch_listener_warnings
 from pyovn.services.southbound import ROLE, Southbound, bound_address, number_of
 from pyovn.services.tunnel_endpoint import ANY_OTHER_HOSTS, check_options, hosts_in, is_own, source_address
 
@@ -79,7 +78,7 @@ def invite(settings: Settings, folders: Folders) -> None:
         servers = sorted(members) if address in members else [address]
         remote = settings["invite-remote"] or ",".join(f"ssl:{bracketed(server)}:{sb_port}" for server in servers)
         secret = invitations.add(Invitation(" ".join(names), remote, time.time() + seconds, settings.is_on("replace")))
-        fingerprint = fingerprint_of(ssl.PEM_cert_to_DER_cert(pki.openssl("x509", "-in", certificate)))
+        fingerprint = fingerprint_of(pki.der_of(certificate))
     for target in southbound.tls_listeners(""):
         warn(f"Warning: {target} has no RBAC role, so a host that connects there can write every row.")
     if len(members) > len(servers) and not settings["invite-remote"]:

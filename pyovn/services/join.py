@@ -17,6 +17,7 @@ from typing import NamedTuple
 from pyovn.cli.services.settings import Settings
 from pyovn.runtime import pki
 from pyovn.runtime.io.folders import make_folders
+from pyovn.runtime.io.whole_files import write_all_whole
 from pyovn.services import commands, keys
 from pyovn.services.commands import ServiceError
 from pyovn.services.invitation import (
@@ -98,7 +99,7 @@ def redeem(token: Token, folder: Path, name: str = "", owner: tuple[int, int] = 
         make_folders(str(folder))
     files = tls_files(folder)
     texts = dict(zip(files, (key, welcome.certificate, welcome.central_authority, welcome.host_authority), strict=True))
-    pki.write_all(texts | {folder / CENTRAL_ADDRESS: f"{token.address}\n"}, private=files[0], owner=owner)
+    write_all_whole(texts | {folder / CENTRAL_ADDRESS: f"{token.address}\n"}, private=files[0], owner=owner)
     return Membership(welcome.remote, tuple(map(str, files[:3])))
 
 

@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from pyovn.runtime import pki
 from pyovn.runtime.certificates import Certificate, is_revoked
+from pyovn.runtime.io.whole_files import write_whole
 from pyovn.services.authorities import CENTRAL, HOSTS, Authorities
 from pyovn.services.commands import ServiceError
 from pyovn.services.invitation import Application, Refusal, Welcome, decode, encode
@@ -69,12 +70,12 @@ class Invitations:
     def add(self, invitation: Invitation) -> str:
         """Open an invitation; returns its secret."""
         secret = secrets.token_urlsafe(24)
-        pki.write(self._file(secret), encode(invitation).decode(), is_private=True)
+        write_whole(self._file(secret), encode(invitation).decode(), is_private=True)
         return secret
 
     def allow_renewals(self, until: float) -> None:
         """Until the Unix time `until`, let every host with a valid certificate get a new one."""
-        pki.write(self._renewal, encode(Invitation("", "", until)).decode(), is_private=True)
+        write_whole(self._renewal, encode(Invitation("", "", until)).decode(), is_private=True)
 
     def renewals_end(self) -> float | None:
         """The time until which hosts can renew; None if they cannot."""

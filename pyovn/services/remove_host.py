@@ -7,8 +7,8 @@ from pyovn.services.authorities import Authorities
 from pyovn.services.commands import ServiceError, say, warn
 from pyovn.services.invitation import HOST_NAME
 from pyovn.services.invite import named_host
+from pyovn.services.listener_warnings import ovn_listener_warnings
 from pyovn.services.open_invitations import Invitations
-from pyovn.services.plain_text import ovn_listener_warnings
 from pyovn.services.southbound import Southbound
 
 

@@ -16,6 +16,7 @@ from pyovn.core.tls_settings import EXPIRY_WARNING_S, format_time
 from pyovn.runtime import pki
 from pyovn.runtime.certificates import Certificate, is_revoked, read_certificate
 from pyovn.runtime.io.folders import make_folders
+from pyovn.runtime.io.whole_files import write_whole
 from pyovn.services import invitation_server, join
 from pyovn.services.authorities import CENTRAL, HOSTS, Authorities
 from pyovn.services.commands import ServiceError, say
@@ -96,7 +97,7 @@ def renew_host(settings: Settings, folders: Folders) -> None:
     _replace(host_ca, welcome.host_authority)
     _replace(certificate, welcome.certificate, key)
     if [server] != recorded:
-        pki.write(record, f"{server}\n", is_private=False)
+        write_whole(record, f"{server}\n", is_private=False)
 
 
 def _southbound_servers(settings: Settings) -> list[str]:
@@ -125,7 +126,7 @@ def _replace(file: Path, certificate: str, key: str | Path = "") -> None:
     """Write a renewed certificate, and touch its key, because upstream's daemons reload a certificate only when the key
     has changed too.
     """
-    pki.write(file.resolve(), certificate, is_private=False)
+    write_whole(file.resolve(), certificate, is_private=False)
     if key:
         os.utime(key)
     say(f"{file} is now valid until {format_time(read_certificate(file).ends)}.")

@@ -39,6 +39,7 @@ PATIENCE_S = 60.0
 """The time-out for each reply from ovs-vswitchd."""
 BATCH = 100
 _ADD_OR_MODIFY = "add_or_mod "
+_INSERT_BUCKETS = "insert_bucket "
 _FLOWS, _FLOWS_10 = "flows", "flows10"
 """The file suffixes for the flows that are restored in the bridge's highest OpenFlow version, and for those restored in
 OpenFlow 1.0.
@@ -313,11 +314,26 @@ def _dump_meters(client: OpenFlowClient) -> Iterator[str]:
 def _dump_groups(client: OpenFlowClient) -> Iterator[str]:
     """The lines that restore the groups.
 
-    All groups are first added without buckets, because they may refer to each other.
+    All groups are first added without buckets, because they may refer to each other. A large one arrives in parts.
     """
     groups = [group for reply in client.ask(of.GroupDescRequest(), of.GroupDescReply) for group in reply.groups]
-    yield from (f"{_ADD_OR_MODIFY}group_id={group.group_id},type=all" for group in groups)
-    yield from (_ADD_OR_MODIFY + _text(client, of.GroupDescReply((group,))) for group in groups)
+    for number in dict.fromkeys(group.group_id for group in groups):
+        yield f"{_ADD_OR_MODIFY}group_id={number},type=all"
+    previous = None
+    for group in groups:
+        text = _text(client, of.GroupDescReply((group,)))
+        if group.group_id == previous:
+            buckets = text[text.index("bucket=") :]
+            yield f"{_INSERT_BUCKETS}group_id={group.group_id},command_bucket_id=last,{buckets}"
+        else:
+            yield _ADD_OR_MODIFY + text
+        previous = group.group_id
+
+
+def _parse_group(line: str) -> of.GroupMod:
+    command = of.GroupCommand.INSERT_BUCKET if line.startswith(_INSERT_BUCKETS) else of.GroupCommand.ADD_OR_MODIFY
+    group, _ = parse_group(line.removeprefix(_INSERT_BUCKETS).removeprefix(_ADD_OR_MODIFY), command)
+    return group
 
 
 def _flow_replies(client: OpenFlowClient) -> Iterator[bytes]:
@@ -348,10 +364,7 @@ def _text(client: OpenFlowClient, reply: Message) -> str:
 _PARTS: dict[str, tuple[Callable[[OpenFlowClient], Iterator[str]], Callable[[str], Message]]] = {
     "tlv": (_dump_tlv, lambda line: of.TlvTableMod(of.TlvCommand.ADD, parse_mappings(line))),
     "meters": (_dump_meters, parse_meter),
-    "groups": (
-        _dump_groups,
-        lambda line: parse_group(line.removeprefix(_ADD_OR_MODIFY), of.GroupCommand.ADD_OR_MODIFY)[0],
-    ),
+    "groups": (_dump_groups, _parse_group),
 }
 """For each file suffix, the functions that dump and parse its lines, in restore order. The flows come last, because
 they refer to these entries.

@@ -27,6 +27,7 @@ from pyovn.core.management import (
 from pyovn.core.paths import lock_file_of
 from pyovn.runtime.certificates import read_revocations
 from pyovn.runtime.io.folders import make_folders
+from pyovn.runtime.io.log_files import open_log
 from pyovn.runtime.process import preload
 from pyovn.runtime.process.descriptors import pidfd_open
 from pyovn.runtime.process.notify import notify
@@ -170,7 +171,7 @@ def _failure_logged(daemon: Daemon) -> Iterator[None]:
     try:
         yield
     except ServiceError as error:
-        with contextlib.suppress(OSError), open(daemon.log, "a", encoding="utf-8") as log:
+        with contextlib.suppress(OSError), open_log(daemon.log) as log:
             log.write(f"{time.strftime('%Y-%m-%dT%H:%M:%S.000Z', time.gmtime())}|00001|start|EMER|{error}\n")
         raise
 

@@ -155,12 +155,10 @@ class Southbound(Database):
         """
         for files in self.rows("SSL", "private_key,certificate,ca_cert"):
             own = authorities.ca_cert(HOSTS)
-            try:
-                pki.openssl("verify", "-no_check_time", "-CAfile", str(authorities.ca_cert(CENTRAL)), files[1])
-                if Path(files[2]) == own or own.read_text() in Path(files[2]).read_text():
+            with suppress(pki.PkiError, OSError):
+                trusts_hosts = Path(files[2]) == own or own.read_text() in Path(files[2]).read_text()
+                if trusts_hosts and pki.is_issued_by(files[1], authorities.ca_cert(CENTRAL)):
                     return files
-            except (pki.PkiError, OSError):
-                pass
             raise ServiceError(f"the southbound database uses TLS with CAs other than those in {authorities.folder}")
         return []
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pyovn.cli.services.daemon import Daemon
-from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, FLOWS_INSTALLED, FLOWS_STATUS, NOT_ON_STANDBY, STANDBY
+from pyovn.core.management import FLOWS_INSTALLED, FLOWS_STATUS, NOT_ON_STANDBY, STANDBY
 from pyovn.core.role import reach_packages
 from pyovn.services import service
 from pyovn.services.commands import ServiceError, say, warn
@@ -101,11 +101,9 @@ def confirm(switch: Daemon, handover: Handover, db_sock: str) -> None:
 
 
 def _has_followed(ask: Callable[[str], str]) -> bool:
-    known = ask("list-commands").split()
-    if FLOWS_STATUS in known:
-        return ask(FLOWS_STATUS).strip() == FLOWS_INSTALLED
-    # An earlier release tells only whether it is connected to the switch again, and upstream's not even that.
-    return CHASSIS_STATUS not in known or ask(CHASSIS_STATUS).strip() == CHASSIS_READY
+    if FLOWS_STATUS not in ask("list-commands").split():
+        return True  # Upstream's ovn-controller cannot tell.
+    return ask(FLOWS_STATUS).strip() == FLOWS_INSTALLED
 
 
 @contextmanager

@@ -16,7 +16,7 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Settings, parse
 from pyovn.cli.services.units import MEMBERS, has_appended_comment, options_file, options_in, units, with_options
 from pyovn.core.paths import ovn_paths, ovs_paths
-from pyovn.runtime import pki
+from pyovn.runtime.io.whole_files import write_whole
 from pyovn.services import commands, service
 from pyovn.services.commands import ServiceError, say, warn
 
@@ -225,7 +225,7 @@ def _write_options(group: str, options: Sequence[str]) -> None:
     file = Path(options_file(group))
     text = file.read_text() if file.exists() else ""
     is_private = file.exists() and not file.stat().st_mode & stat.S_IROTH
-    pki.write(file.resolve(), with_options(text, group, options), is_private=is_private)
+    write_whole(file.resolve(), with_options(text, group, options), is_private=is_private)
     say(f"Wrote {file}.")
 
 

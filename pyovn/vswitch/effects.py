@@ -222,7 +222,8 @@ class DeviceOpened(NamedTuple):
     mac: int
     mtu: int
     ifindex: int
-    up: bool = True
+    admin_up: bool = True
+    link_up: bool = True
 
 
 class DeviceFailed(NamedTuple):

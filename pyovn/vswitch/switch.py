@@ -303,6 +303,7 @@ class Switch:
         if session in self.agent.sessions:
             self.agent.sessions.remove(session)
             session.is_blocked = None
+            session.withheld.clear()
             if session.waiting:
                 self.agent.ended.append(session)
             follow_listeners(self.agent)

@@ -18,7 +18,7 @@ from pyovn.vswitch.conntrack.fragments import LIFE_S, MAX_WAITING
 from pyovn.vswitch.datapath.ebpf import kernel_flows, keys
 from pyovn.vswitch.datapath.ebpf.program.flow_table import FLOWS, MAX_LISTED_MASKS
 from tests.vswitch.board import Board, address, ipv4, ipv6, make_board, udp
-from tests.vswitch.test_fragments import LONG, STATEFUL, fragment
+from tests.vswitch.fragments import LONG, STATEFUL, fragment
 
 A = "10.0.0.1"
 B = "10.0.0.2"

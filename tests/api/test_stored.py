@@ -5,7 +5,6 @@ The data files are never regenerated; tests/ovsdb covers databases.
 
 import gzip
 import json
-from pathlib import Path
 
 import pytest
 
@@ -27,26 +26,10 @@ from pyovn.vswitch.conntrack.table import ESTABLISHED, track
 from pyovn.vswitch.datapath.actions import Ct, Nat
 from pyovn.vswitch.datapath.ebpf import old_slots
 from pyovn.vswitch.datapath.ebpf.connections import pack, unpack
+from tests.api.stored_samples import DATA, RESTART, slots_of_layout_6
 from tests.northd.differential import put
 from tests.northd.stores import Pair
 from tests.vswitch.conntrack.frames import NETWORK, tcp
-
-DATA = Path(__file__).with_name("data")
-RESTART = json.loads((DATA / "restart.json").read_text())
-LAYOUT_6 = json.loads((DATA / "layout-6.json").read_text())
-"""The conntrack map entries of the eBPF datapath of release 26.3.4, saved at the time `now`, and that release's
-`dpctl/dump-conntrack -m`.
-"""
-
-
-def slots_of_layout_6(now):
-    """The stored conntrack map entries.
-
-    Their expiry times are shifted, so that at `now` they have the lifetime that they had when they were saved.
-    """
-    delay = int((now - LAYOUT_6["now"]) * 1e9) & ~0xFF
-    for stored in map(bytes.fromhex, LAYOUT_6["slots"]):
-        yield (int.from_bytes(stored[:8], "little") + delay).to_bytes(8, "little") + stored[8:]
 
 
 @pytest.mark.parametrize("name", ["network.toml", "network.yaml"])
@@ -60,7 +43,7 @@ def test_stored_topology_and_check_files_load(name):
         "02:00:00:00:00:50",
         "10.0.1.50",
     )
-    assert vm1.guest.dhcp.lease and "time=20." in vm1.ping(vm2).text
+    assert vm1.guest.stack.leases.v4.lease and "time=20." in vm1.ping(vm2).text
     assert "right" in net.nbctl("list", "Gateway_Chassis") + net.nbctl("list", "Logical_Router")
     net.nodes["left"].shell.files.write("/expected", (DATA / "network.reach").read_text())
     results = json.loads(net.must("left", "pyovn check --json --well-behaved /expected"))["results"]
@@ -91,13 +74,13 @@ def test_stored_lab_resumes_with_its_uuids_cables_and_acls(tmp_path):
 def test_switch_of_a_saved_lab_keeps_its_subnet_and_dhcp(tmp_path, release):
     net = stored_lab(f"switch-{release}.lab", tmp_path)
     net.nbctl("clear", "Logical_Switch", "red", "external_ids")
-    assert str(net.vm("a", "red").guest.dhcp.address) == "10.0.0.2/25"
+    assert str(net.vm("a", "red").guest.stack.leases.v4.address) == "10.0.0.2/25"
 
 
 @pytest.mark.parametrize(("vm", "host", "daemon"), [("vm2", "node2", ""), ("vm3", "node3", "ovs-vswitchd")])
 def test_lab_saved_without_leases_gives_an_address_to_a_vm_whose_host_has_a_fault(tmp_path, vm, host, daemon):
     net = stored_lab("faults-26.3.10.lab", tmp_path)
-    assert net.vms[vm].guest.dhcp.address.ip == net.vms[vm].addresses[0]
+    assert net.vms[vm].guest.stack.leases.v4.address.ip == net.vms[vm].addresses[0]
     assert not net.vms["vm1"].ping(net.vms[vm])
     net.start(host, daemon)
     net.sync()
@@ -108,7 +91,7 @@ def test_saved_lab_keeps_a_lease_a_stopped_vm_and_a_prepared_migration(tmp_path)
     net = stored_lab("vms-26.3.11.lab", tmp_path)
     a, b = net.vms.values()
     assert net.find_port("b").dhcpv4_options is None
-    assert (a.is_running, b.target, str(b.guest.dhcp.address)) == (False, "node3", "10.0.1.3/24")
+    assert (a.is_running, b.target, str(b.guest.stack.leases.v4.address)) == (False, "node3", "10.0.1.3/24")
     net.start("a")
     net.migrate(b, "node3")
     assert a.ping(b)
@@ -247,7 +230,7 @@ def test_tunnel_keys_continue_after_the_positions_that_an_earlier_release_stored
     pair.load(row for table in tables for row in stored.rows(table).values())
     assert sorted(row.tunnel_key for row in pair.southbound(sb.DatapathBinding)) == [4, 5]
     assert {row.logical_port: row.tunnel_key for row in pair.southbound(sb.PortBinding)} == {"a": 3, "b": 3}
-    assert [row.external_ids for row in pair.northbound(nb.LogicalSwitch)] == [{"ovn-last-tunnel-key": "3/1"}]
+    assert [row.external_ids["ovn-last-tunnel-key"] for row in pair.northbound(nb.LogicalSwitch)] == ["3/1"]
 
 
 def test_switch_keeps_its_high_tunnel_key_and_new_keys_fit_vxlan_after_a_stored_position_above_4095():

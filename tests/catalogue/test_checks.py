@@ -10,17 +10,12 @@ from pyovn.catalogue.entries import network_replacement, with_member
 from pyovn.catalogue.fault import Fault, row_fault
 from pyovn.catalogue.fix import Blank, line_of
 from pyovn.catalogue.health_checks import unanswerable
-from pyovn.catalogue.hosts import Host, similar_network
+from pyovn.catalogue.hosts import similar_network
 from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.placement import changed_hostname, is_registered
 from pyovn.catalogue.tunnels import large_datapath_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.schemas import sb
-
-MAC = "02:00:00:00:00:01"
-
-
-def host(name, *, types="geneve", zones="", ip="192.0.2.1", hostname=""):
-    return Host(name, name, hostname or name, {}, tuple(zones.split()), frozenset([ip]), frozenset(types.split()))
+from tests.catalogue.hosts import MAC, host
 
 
 def last_word(fault):

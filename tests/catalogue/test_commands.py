@@ -20,7 +20,7 @@ from pyovn.catalogue import (
 from pyovn.catalogue.fault import Row
 from pyovn.catalogue.fix import line_of
 from pyovn.schemas import nb, sb
-from tests.catalogue.test_checks import MAC, host
+from tests.catalogue.hosts import MAC, host
 
 
 def command_of(fault):

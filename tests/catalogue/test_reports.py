@@ -65,17 +65,9 @@ def test_faults_are_read_back_with_their_blanks():
     assert unbound_ports(STORED) == {"vm1": FAULTS[:1]}
 
 
-def test_keys_that_earlier_releases_read_keep_their_form():
-    remedies = [
-        "ovn-nbctl set Logical_Switch_Port vm1 options:requested-chassis=CHASSIS",
-        "systemctl start openvswitch-ipsec",
-        "ovs-vsctl add-br 'a b'",
-        "ovn-nbctl set Logical_Switch_Port ln options:network_name=NETWORK",
-    ]
+def test_keys_that_the_previous_release_reads_keep_their_form():
     assert STORED["ovn-problems"].splitlines() == [fault.sentence for fault in FAULTS]
-    assert STORED["ovn-remedies"].splitlines() == remedies
     assert STORED["ovn-subjects"] == "port:vm1\nhost\nnetwork:net:1\nuplink:ln"
-    assert STORED["ovn-blanks"].splitlines()[0] == f"{crc32(remedies[0].encode()):08x} CHASSIS"
 
 
 def test_no_fact_alone_gives_a_complete_change_of_the_northbound_database():
@@ -113,12 +105,3 @@ def test_further_field_of_a_later_release_is_ignored():
 @pytest.mark.parametrize("left_over", [{}, {"ovn-facts": STORED["ovn-facts"]}], ids=["never upgraded", "downgraded"])
 def test_command_of_an_earlier_release_is_no_fix(left_over):
     assert decode({"ovn-problems": "one", "ovn-remedies": "ovs-vsctl add-br br"} | left_over) == [Fault("one")]
-
-
-def test_reports_of_earlier_releases_get_their_subjects():
-    texts = (
-        "Bridge 'br-ex' not found for network 'physnet1'\nNot claiming lport vm1, chassis a requested-chassis b\n"
-        "Unknown tunnel type: gre"
-    )
-    faults = decode({"ovn-problems": texts})
-    assert [(fault.network, fault.port) for fault in faults] == [("physnet1", ""), ("", "vm1"), ("", "")]

@@ -112,3 +112,11 @@ def test_nb_cfg_wraps_around_at_its_maximum(tmp_path: Path) -> None:
     assert place.run("ovn-nbctl", "--wait=sb", "ls-add", "b").returncode == 0
     assert place.run("ovn-nbctl", "get", "NB_Global", ".", "nb_cfg", "sb_cfg").stdout == "1\n1\n"
     place.end()
+
+
+@pytest.mark.essential
+def test_invalid_dropping_rule_is_refused_in_one_line(place: Place) -> None:
+    start(place)
+    done = place.run("ovn-nbctl", "ls-add", "sw0", "--", "acl-add", "sw0", "to-lport", "1", "tcp.dts == 22", "drop")
+    assert (done.returncode, done.stderr.count("\n")) == (1, 1)
+    assert "the match is invalid at `tcp.dts == 22'" in done.stderr

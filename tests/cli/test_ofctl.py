@@ -374,6 +374,8 @@ def test_flow_file_that_uses_a_missing_group_meter_or_tunnel_option_changes_noth
     ofctl = OfctlRunner(files={"flows": f"tun_metadata1=1 actions=meter:1,group:1\n{flow}\n"})
     ofctl("add-group", "br0", "group_id=1,type=all")
     ofctl("add-meter", "br0", "meter=1,pktps,band=type=drop,rate=5")
+    # Upstream's ovs-save writes an empty list for a bridge without options.
+    ofctl("add-tlv-map", "br0", "")
     ofctl("add-tlv-map", "br0", "{class=1,type=1,len=4}->tun_metadata1")
     ofctl("add-flow", "br0", flow)
     assert error.rpartition("(")[2].rstrip(")") in ofctl.stderr[0]

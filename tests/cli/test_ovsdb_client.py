@@ -270,7 +270,7 @@ def test_missing_schema_file_falls_back_to_the_built_in_schema(place):
     assert shown(place, "needs-conversion", "none/ovn-nb.ovsschema") == "no\n"
 
 
-@pytest.mark.xfail(strict=True, reason="released commands use the current directory, and scripts may rely on that")
+@pytest.mark.xfail(strict=True, reason="docs/reference/limits.md promises the current directory")
 def test_relative_socket_is_in_the_run_directory_as_with_upstream(place, tmp_path):
     line = [*command("ovsdb-client"), "list-dbs", "unix:db.sock"]
     assert subprocess.run(line, env=place.env, cwd=tmp_path, timeout=PATIENCE_S).returncode == 0

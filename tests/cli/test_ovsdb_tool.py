@@ -14,8 +14,8 @@ from pyovn.ovsdb.storage.database_file import World, open_file
 from pyovn.ovsdb.storage.log import encode
 from pyovn.programs.ovsdb_tool import main
 from tests.ovsdb.memory_storage import MemoryStorage
+from tests.ovsdb.raft_logs import entry, file_of
 from tests.ovsdb.sample import counting_uuids
-from tests.ovsdb.test_cluster_log import entry, file_of
 
 ORDINALS = {
     "name": "ordinals",

@@ -9,8 +9,8 @@ import pytest
 
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import vswitch
+from tests.runtime.certificates import certify
 from tests.runtime.processes import Place
-from tests.runtime.test_tls import certify
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.long

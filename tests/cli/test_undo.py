@@ -9,7 +9,7 @@ import pytest
 from pyovn.cli.ctl.session import run
 from pyovn.cli.nbctl import PROGRAM
 from pyovn.command_io.ctl import connect
-from pyovn.programs.subcommands import undo
+from tests.commands.running import run_pyovn
 from tests.runtime.processes import Place
 
 
@@ -32,7 +32,7 @@ class Central:
         return json.loads(self.undo("--json", "--all"))
 
     def undo(self, *words, status=0):
-        found = undo.main(words)
+        found = run_pyovn("undo", words)
         text = "".join(self.capsys.readouterr())
         assert found == status, text
         return text

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.needs import need
-from tests.integration.test_environments import run_network
+from tests.integration.whole_network import run_network
 
 ROOT = Path(__file__).parents[2]
 

@@ -1,67 +1,28 @@
 """The installation guides work as written, under systemd, with the Debian package and with pipx."""
 
-import re
 import shutil
 import subprocess
 
-import pytest
-
 from pyovn import __version__
-from tests.clients.roots import APT, Layer
+from tests.clients.installation_guides import (
+    INSTALL,
+    checkout,
+    type_in,
+)
+from tests.clients.roots import APT
 from tests.docs.pages import ROOT, blocks
 from tests.docs.steps import play
 
-LAYER = Layer(
-    "guides",
-    f"""
-    {APT} gcc libc6-dev python3-dev pipx man-db openssl python3-yaml
-    {APT} --download-only ovn-central ovn-host
-    echo 'APT::Get::Assume-Yes "true"; APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/unattended
-    printf '[global]\\nno-index = true\\nfind-links = /opt/wheels\\n' >/etc/pip.conf
-    mkdir /etc/uv; printf 'no-index = true\\nfind-links = ["/opt/wheels"]\\n' >/etc/uv/uv.toml
-    python3 -m zipfile -e /opt/wheels/uv-*.whl /tmp/uv; install /tmp/uv/*.data/scripts/uv /usr/bin; rm -r /tmp/uv
-    """,
-    "/usr/bin/python3 -m pip download -q --dest wheels pip setuptools wheel msgspec h11 PyYAML uv",
-)
-INSTALL = "docs/guides/install.md"
+__all__ = ["checkout"]
+
 BACKUP = "docs/guides/backup.md"
 UPGRADE = "docs/guides/upgrade.md"
 MIGRATE = "docs/guides/migrate-package.md"
-SOURCES = ("pyovn", "launchers", "debian", "tools", "setup.py", "pyproject.toml", "README.md", "LICENSE", "NOTICE")
 COMPILATION_S = 1800
 SWITCH = "ovn-nbctl get Logical_Switch sw0 _uuid"
 PROCESSES = "systemctl show --value --property=MainPID ovs-vswitchd ovn-controller ovn-northd ovn-ovsdb-server-nb"
 OLDER = "sed -i '/^Package: pyovn$/,/^$/s/^Version: .*/Version: 26.3.0/' /var/lib/dpkg/status"
 """A command that makes apt treat the installed package as an earlier release."""
-
-
-@pytest.fixture
-def checkout(machine, package):
-    """A machine whose /root is a checkout, with the package that `make deb` would build in it."""
-    machine.sh("mkdir dist")
-    shutil.copy(package, machine.path("/root/dist"))
-    for name in SOURCES:
-        if (ROOT / name).is_dir():
-            shutil.copytree(
-                ROOT / name,
-                machine.path(f"/root/{name}"),
-                ignore=shutil.ignore_patterns("__pycache__", "*.so", "build"),
-            )
-        else:
-            shutil.copy(ROOT / name, machine.path("/root"))
-    return machine
-
-
-def type_in(machine, code):
-    """Run a guide's commands, but skip `make deb` and only simulate `build-dep`, because the `package` fixture has
-    already built it. Compiling takes minutes, so it has a test of its own.
-    """
-    script = (
-        "".join(code)
-        .replace("apt-get build-dep", "apt-get --simulate build-dep")
-        .replace("PYOVN_COMPILED=1", "PYOVN_COMPILED=0")
-    )
-    return machine.sh(re.sub(r"make deb.*\n", "", script))
 
 
 def follow(machine, page, *headings):

@@ -7,8 +7,10 @@ from contextlib import closing
 import pytest
 
 from pyovn import __version__
-from tests.clients import test_podman
 from tests.clients.deployment import Deployment
+from tests.clients.image import STORAGE
+from tests.clients.podman import LAYER as PODMAN_LAYER
+from tests.clients.podman import WITHIN_A_CONTAINER
 from tests.clients.roots import APT, Layer, root
 from tests.docs.pages import ROOT, blocks
 
@@ -17,18 +19,13 @@ LAYER = Layer(
     f"""
     {APT} make buildah
     mkdir -p /opt/base/var/cache/apt/archives/partial /opt/base/var/lib/apt; cp -r /var/lib/apt/lists /opt/base/var/lib/apt
-    {APT} --download-only -o Dir::State::status=/dev/null -o Dir::Cache=/opt/base/var/cache/apt python3 python3-yaml openssl iproute2
+    {APT} --download-only -o Dir::State::status=/dev/null -o Dir::Cache=/opt/base/var/cache/apt python3 python3-cryptography python3-yaml iproute2
     """,  # noqa: E501
 )
 """A layer with make and buildah. It also has apt's files in /opt/base, so that the package's dependencies can be
 installed on a minimal Debian without network access.
 """
 GUIDE = "docs/guides/image.md"
-STORAGE = """
-printf '[storage]\\ndriver="overlay"\\nrunroot="/run/storage"\\ngraphroot="/var/lib/storage"\\n' >/etc/containers/storage.conf
-mkdir /var/lib/storage; mount -t tmpfs storage /var/lib/storage
-"""  # noqa: E501
-"""A script that lets podman use overlayfs. Otherwise each container would be a copy of the whole image."""
 IMPORT_BASE = """
 cd /var/lib/storage; rm -rf base/dev/* base/var/cache/apt; cp -r /opt/base .
 tar -C base -c . | podman import --change ENV=PATH=$PATH - base; rm -r base
@@ -43,7 +40,7 @@ CHASSIS = "podman exec ovn-central ovn-sbctl --bare --columns=_uuid,name list Ch
 
 @pytest.fixture
 def site(package, tmp_path):
-    with closing(Deployment(root(test_podman.LAYER, LAYER), tmp_path, package, 2)) as made:
+    with closing(Deployment(root(PODMAN_LAYER, LAYER), tmp_path, package, 2)) as made:
         for name in made.machines:
             made.boot(name)
         yield made
@@ -51,7 +48,7 @@ def site(package, tmp_path):
 
 def build(machine, builder):
     """Build the image on a machine, using the debootstrap root as its base image."""
-    machine.sh(f"{test_podman.WITHIN_A_CONTAINER}{STORAGE}{IN_CONTAINERS}")
+    machine.sh(f"{WITHIN_A_CONTAINER}{STORAGE}{IN_CONTAINERS}")
     subprocess.run(["cp", "-a", root().rpartition(":")[2], machine.path("/var/lib/storage/base")], check=True)
     machine.sh(IMPORT_BASE)
     machine.copy_package()

@@ -8,8 +8,8 @@ import shutil
 import pytest
 
 from tests.clients.machine import BUSYBOX
+from tests.clients.podman import follow
 from tests.clients.roots import APT, Layer
-from tests.clients.test_podman import follow
 from tests.waiting import PATIENCE_S
 
 pytestmark = pytest.mark.skipif(

@@ -13,8 +13,9 @@ from pathlib import Path
 import pytest
 
 from pyovn import __version__
-from tests.clients import test_podman
 from tests.clients.deployment import Deployment
+from tests.clients.podman import LAYER as PODMAN_LAYER
+from tests.clients.podman import set_up, set_up_podman
 from tests.clients.roots import APT, Layer, root
 from tests.docs.pages import ROOT
 from tests.docs.steps import play
@@ -64,7 +65,7 @@ def earlier_package(package, tmp_path_factory):
 
 @pytest.fixture
 def site(package, earlier_package, tmp_path):
-    with closing(Deployment(root(test_podman.LAYER, LAYER), tmp_path, package, 3)) as made:
+    with closing(Deployment(root(PODMAN_LAYER, LAYER), tmp_path, package, 3)) as made:
         made.package = package
         made.earlier_package = earlier_package
         for name in made.machines:
@@ -116,12 +117,12 @@ def upgrade(site):
 
 def run_containers(site):
     """Start a container on each host, on a network that a router connects to the VMs."""
-    test_podman.set_up(site["host1"])
+    set_up(site["host1"])
     site["host1"].sh(
         "ovn-nbctl lrp-add r0 r0-sw0 02:00:00:00:00:fe 10.0.0.254/24 -- lsp-add-router-port sw0 sw0-r0 r0-sw0"
     )
     site.follow(TLS, "TLS for the northbound database")
-    test_podman.set_up_podman(site["host2"])
+    set_up_podman(site["host2"])
     configuration = json.loads(site["host1"].path(CNI_CONFIGURATION).read_text())
     configuration["plugins"][0] |= REMOTE_NORTHBOUND
     site["host2"].write(CNI_CONFIGURATION, json.dumps(configuration))

@@ -12,7 +12,7 @@ import pytest
 from pyovn.command_io import blocking
 from tests.diagnostics.map.browser import PROGRAM, Page
 from tests.diagnostics.map.tenants import northbound, southbound, visit
-from tests.diagnostics.why.test_processes import Central
+from tests.diagnostics.why.central_process import Central
 from tests.leftovers import children
 from tests.waiting import eventually
 

@@ -6,8 +6,8 @@ import pytest
 
 from tests.clients import upstream_host as host
 from tests.clients.machine import Machine
+from tests.clients.replacement_guide import SCHEMA_VERSIONS, SERVERS, follow, refusal
 from tests.clients.roots import UPSTREAM, root_of
-from tests.clients.test_replace import SCHEMA_VERSIONS, SERVERS, follow, refusal
 from tests.clients.upstream_host import PYOVN, connection, runs_pyovn, take_step
 
 PIN = "ovs-vsctl set Open_vSwitch . external_ids:ovn-match-northd-version=true"

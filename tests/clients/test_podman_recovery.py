@@ -1,9 +1,9 @@
 """podman after a power cut, when it calls neither DEL nor GC, and after a DEL that has failed."""
 
-from tests.clients import test_podman
-from tests.clients.test_podman import GET, PORTS, add_neighbor, follow, set_up
+from tests.clients.podman import GET, PORTS, add_neighbor, follow, set_up
+from tests.clients.podman import LAYER as PODMAN_LAYER
 
-LAYER = test_podman.LAYER
+LAYER = PODMAN_LAYER
 
 
 def test_addresses_are_reclaimed_and_published_ports_work_after_a_power_cut_or_failed_cni_del(machine):

@@ -67,6 +67,7 @@ CASES = {
         {"ovs_datapath_lost_packets_total": "0+600x20"},
         {"ovs_datapath_lost_packets_total": "0x17 9000x2"},
     ),
+    "OvnPortsUnguarded": ({"ovs_datapath_unguarded_ports": "0x10 2x9"}, {"ovs_datapath_unguarded_ports": "0x19 2"}),
     "OvnConntrackTableNearlyFull": tuple(
         {"ovs_conntrack_connections": f"{n}x20", "ovs_conntrack_limit": "100x20"} for n in (71, 69)
     ),

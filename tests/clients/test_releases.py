@@ -11,7 +11,7 @@ import pytest
 
 from tests.clients.releases import FOLDER
 from tests.clients.releases.tools import COMMANDS
-from tests.diagnostics.why.test_releases import unpacked
+from tests.diagnostics.why.other_releases import unpacked
 from tests.integration.needs import OVSDB_SERVER
 from tests.waiting import PATIENCE_S, eventually
 

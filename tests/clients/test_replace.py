@@ -7,22 +7,20 @@ from contextlib import closing
 
 import pytest
 
-from tests.clients import test_image, test_podman
 from tests.clients import upstream_host as host
 from tests.clients.deployment import Deployment
+from tests.clients.image import STORAGE
 from tests.clients.machine import Machine
+from tests.clients.podman import WITHIN_A_CONTAINER
+from tests.clients.replacement_guide import GUIDE, SCHEMA_VERSIONS, SERVERS, follow, refusal
 from tests.clients.roots import APT, CACHE, ENTER, ENV, UPSTREAM, Layer, root_of
 from tests.clients.upstream_host import OVN_CTL, OVS_CTL, PYOVN, SUITE, connection, runs_pyovn, take_step
 from tests.docs.pages import ROOT, blocks
-from tests.docs.steps import play
 from tests.integration.needs import need
 
-GUIDE = "docs/guides/migrate.md"
 REFERENCE = "docs/reference/replace.md"
 RPM = Layer("rpm", f"{APT} rpm")
 PODMAN = Layer("podman", f"{APT} podman runc")
-SCHEMA_VERSIONS = "for db in nb sb; do ovsdb-client get-schema-version unix:/run/ovn/ovn${db}_db.sock; done"
-SERVERS = ("ovsdb-server", "ovnnb_db", "ovnsb_db")
 UPGRADE_PACKAGES = """
 for package in /opt/packages/*.deb; do
     rm -rf unpacked; dpkg-deb --raw-extract $package unpacked
@@ -65,20 +63,6 @@ def boot(request, bundle, tmp_path):
         return machine
 
     return boot
-
-
-def follow(machine, *headings, page=GUIDE):
-    def run(step):
-        script = f"PATH=$PATH:/opt/pyovn/bin; {step.command}"
-        return machine.sh(script) if step.shown is None else machine.run(f"exec 2>&1; {script}").stdout
-
-    return play(run, page, *headings)
-
-
-def refusal(machine, words):
-    done = machine.run(f"{PYOVN} {words}")
-    assert done.returncode == 1, done
-    return done.stdout
 
 
 def upgrade_cloud(machine):
@@ -174,6 +158,9 @@ def test_check_finds_pins_unknown_flows_and_ignored_settings(boot):
     # No controller can use this ACL, so it is no obstacle.
     machine.sh("ovn-nbctl --wait=hv acl-add s1 to-lport 5 'mistyped == 1' drop")
     assert machine.sh(f"{PYOVN} replace --check ovn-controller") == "1. ovn-controller: ready\n"
+    # But pyovn's ovn-northd would make it drop.
+    assert "would change the effect of 1 faulty row" in refusal(machine, "replace --check ovn-northd")
+    machine.sh("ovn-nbctl acl-del s1 to-lport 5 'mistyped == 1'")
 
     machine.sh("ovs-vsctl set Open_vSwitch . external_ids:ovn-match-northd-version=true")
     (step,) = json.loads(refusal(machine, "replace --json ovn-controller"))["steps"]
@@ -402,7 +389,7 @@ def test_cluster_keeps_upstream_raft_while_everything_else_is_replaced(unpacked,
 
 def test_derived_image_runs_the_controller_with_default_capabilities(boot):
     machine = boot(PODMAN)
-    machine.sh(test_podman.WITHIN_A_CONTAINER + test_image.STORAGE)
+    machine.sh(WITHIN_A_CONTAINER + STORAGE)
     left_out = " ".join(f"--exclude=./{path}/*" for path in ("opt", "root", "var/cache", "var/lib/apt", "var/log"))
     machine.sh(f"set -f; tar -C / --one-file-system {left_out} -c . | podman import --change ENV=PATH=$PATH - base")
     (recipe,) = blocks(GUIDE, "In a container image", language="dockerfile")

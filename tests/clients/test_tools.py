@@ -5,15 +5,15 @@ import shutil
 import pytest
 
 from pyovn import __version__
-from tests.clients import test_guides
 from tests.clients.conftest import build
+from tests.clients.installation_guides import INSTALL, checkout, type_in  # noqa: F401
+from tests.clients.installation_guides import LAYER as GUIDES_LAYER
 from tests.clients.releases import NETWORK
 from tests.clients.releases.tools import COMMANDS
 from tests.clients.roots import APT
-from tests.clients.test_guides import INSTALL, checkout, type_in  # noqa: F401
 from tests.docs.pages import ROOT, blocks
 
-LAYER = test_guides.LAYER
+LAYER = GUIDES_LAYER
 # This script replaces modprobe, because Debian's Open vSwitch refuses to start without its kernel module, even for the
 # userspace datapath.
 DEBIAN = f"""

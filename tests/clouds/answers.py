@@ -11,9 +11,9 @@ from io import StringIO
 from pathlib import Path
 
 from pyovn.cli.client import Unreachable
-from pyovn.cli.why import ask
-from pyovn.programs.subcommands.why import ThisHost
+from pyovn.programs.this_host import ThisHost
 from tests.clouds.site import UPLINK, UPLINK6
+from tests.commands.running import run_with
 
 RIGHT, UNKNOWN, WRONG, HALF = RESULTS = "right", "unknown", "wrong", "half a path"
 
@@ -43,7 +43,7 @@ def compare(directory, probe):
     """One of `RESULTS` for the answer to a probe, and a description of both."""
     output = StringIO()
     words = [f"--nb={directory}/databases/{probe['databases']}", "--no-preview", *question_of(probe).split()]
-    status = ask.run(words, {}, out=output, err=output, connect=refuse, host=ThisHost())
+    status = run_with("why", words, {}, out=output, err=output, connect=refuse, host=ThisHost())
     verdict = output.getvalue().partition("\n")[0]
     description = (
         f"databases/{probe['databases']}: {question_of(probe)} {'passes' if probe['passes'] else 'fails'}; {verdict}"

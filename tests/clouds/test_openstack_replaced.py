@@ -1,6 +1,6 @@
 """Neutron starts on an older upstream OVN, which `pyovn replace` changes to pyovn's daemons step by step.
 
-The tests of test_openstack.py then run on the result, and at last the cloud goes back with its changes.
+The tests of openstack/scenarios.py then run on the result, and at last the cloud goes back with its changes.
 `PYOVN_OLDER` names installations, and the last one is used.
 """
 
@@ -10,18 +10,20 @@ import shutil
 
 import pytest
 
-from tests.clouds import probes, test_openstack
+from tests.clouds import probes
 from tests.clouds.openstack import services
 from tests.clouds.openstack.cloud import OpenStack
+from tests.clouds.openstack.scenarios import *  # noqa: F403
+from tests.clouds.openstack.scenarios import shop as upstream_shop  # noqa: F401
 from tests.clouds.site import WORLD
-from tests.clouds.test_openstack import forwarding_ip, lab  # noqa: F401
-from tests.clouds.test_openstack import shop as upstream_shop  # noqa: F401
 from tests.waiting import eventually
 
 OLDER = os.environ.get("PYOVN_OLDER", "").rpartition(":")[2]
-pytestmark = [test_openstack.pytestmark, pytest.mark.skipif(not OLDER, reason="needs PYOVN_OLDER")]
+pytestmark = [
+    pytest.mark.skipif(not services.is_installed(), reason="needs tests/clouds/openstack/install.sh"),
+    pytest.mark.skipif(not OLDER, reason="needs PYOVN_OLDER"),
+]
 
-globals().update((name, test) for name, test in vars(test_openstack).items() if name.startswith("test_"))
 # The logs also have the lines of upstream's daemons, and of the restarts.
 del globals()["test_normal_start_logs_no_warning"]
 

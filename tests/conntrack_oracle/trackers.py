@@ -32,8 +32,8 @@ from tests.conntrack_oracle.packets import NETWORK, Parsed, parsed
 from tests.conntrack_oracle.scripts import BACKEND, GATEWAY, REMOTES, VIPS, Script
 from tests.integration import traffic
 from tests.integration.conversations import raw_socket
-from tests.integration.test_system_ports import Veths
 from tests.integration.two_switches import ip
+from tests.integration.veths import Veths
 from tests.vswitch.board import make_board
 from tests.waiting import eventually
 

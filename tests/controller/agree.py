@@ -10,6 +10,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from msgspec.structs import replace
+
 from pyovn.controller import rules
 from pyovn.controller.binding.additional import WRONG_ADDITIONAL
 from pyovn.controller.binding.ports import UNBOUND
@@ -23,6 +25,7 @@ from pyovn.controller.host.qos import qos_operations
 from pyovn.controller.lflow.groups import group_mod
 from pyovn.controller.ofctrl.desired import Desired, content_of, update
 from pyovn.controller.rule import RuleKey
+from pyovn.logical.port_security import enforced_by_upstream
 from pyovn.openflow.message import GroupMod
 from pyovn.openflow.text.action_text import format_actions
 from pyovn.openflow.text.match_text import format_match
@@ -62,7 +65,7 @@ def engine(recording: dict[str, Any]) -> Engine:
     """A query engine with the recorded host's rows, and the conntrack zones that are stored in its bridge."""
     db = Engine()
     db.feed([Fact(Process, PROCESS, None, Process("", "", 0, "")), Fact(Allocators, ALLOCATORS, None, Allocators())])
-    db.feed(facts(sb, recording["sb"]))
+    db.feed(map(_as_upstream_reads, facts(sb, recording["sb"])))
     db.feed(facts(vswitch, recording["ovs"]))
     for ref in db.find(vswitch.Bridge, "name", "br-int"):
         bridge = db.get(vswitch.Bridge, ref)
@@ -75,6 +78,14 @@ def engine(recording: dict[str, Any]) -> Engine:
     db.feed(Fact(Neighbor, repr(neighbor), None, neighbor) for neighbor in neighbors)
     PortKeys(db).follow()
     return db
+
+
+def _as_upstream_reads(fact: Fact) -> Fact:
+    """Upstream ignores an invalid entry of port security, whereas pyovn keeps its valid addresses."""
+    row = fact.new
+    if not isinstance(row, sb.PortBinding):
+        return fact
+    return Fact(fact.table, fact.uuid, None, replace(row, port_security=enforced_by_upstream(row.port_security)))
 
 
 def our_rules(db: Engine) -> list[str]:

@@ -8,7 +8,7 @@ from pyovn.lab import Network
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Update, by_uuid
 from pyovn.schemas import vswitch
 from tests.controller.host import Host
-from tests.controller.test_nonsense import sane_network
+from tests.controller.small_network import sane_network
 
 A = "02:00:00:00:00:01"
 B = "02:00:00:00:00:02"

@@ -7,9 +7,10 @@ import pytest
 from pyovn.controller.commands import register
 from pyovn.core.management import CommandError, Commands
 from pyovn.openflow.message import FlowMod
-from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Update, by_uuid
+from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Update, by_uuid
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import Host
+from tests.controller.small_network import running
 
 
 def asked(host: Host, stopped: list[bool]) -> Commands:
@@ -17,21 +18,6 @@ def asked(host: Host, stopped: list[bool]) -> Commands:
     commands = Commands()
     register(commands, host.agent, lambda: True, lambda: stopped.append(True))
     return commands
-
-
-def running() -> Host:
-    """A host with one port."""
-    host = Host()
-    host.run()
-    host.network(
-        Insert(
-            sb.DatapathBinding, {"tunnel_key": 7, "external_ids": {"name": "ls", "logical-switch": "x"}}, uuid_name="d"
-        ),
-        Insert(sb.PortBinding, {"logical_port": "p1", "datapath": Named("d"), "tunnel_key": 1}),
-    )
-    host.plug("tap1", "p1", 5)
-    host.run()
-    return host
 
 
 @pytest.mark.parametrize(

@@ -33,25 +33,8 @@ from pyovn.ovsdb.store import Pending
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import STARTUP_MS, Host, database
 from tests.controller.pinctrl.frames import dhcp
-from tests.controller.pinctrl.test_dispatch import OFFER, packet
-
-
-def network(host: Host, ports: int = 1) -> list[str]:
-    """Create a switch with `ports` ports p1, p2, …, as ovn-northd would. Returns the ports' UUIDs."""
-    done = host.network(
-        Insert(
-            sb.DatapathBinding, {"tunnel_key": 7, "external_ids": {"name": "ls", "logical-switch": "x"}}, uuid_name="d"
-        ),
-        *(
-            Insert(sb.PortBinding, {"logical_port": f"p{n}", "datapath": Named("d"), "tunnel_key": n})
-            for n in range(1, ports + 1)
-        ),
-    )
-    return [str(result.uuid) for result in done.results[1:]]
-
-
-def port(host: Host, name: str = "p1") -> sb.PortBinding:
-    return next(iter(host.sb.find(sb.PortBinding, "logical_port", name)))
+from tests.controller.pinctrl.packet_ins import OFFER, packet
+from tests.controller.small_network import network, port
 
 
 def private(host: Host) -> sb.ChassisPrivate:

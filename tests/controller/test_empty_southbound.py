@@ -6,7 +6,7 @@ from pyovn.controller.registration import chassis_status
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import database
-from tests.controller.test_monitor_conditions import Far
+from tests.controller.remote_host import Far
 
 PRIORITY = 4321
 

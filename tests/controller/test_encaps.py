@@ -106,6 +106,15 @@ def test_ipsec_tunnels_have_the_options_for_the_ike_daemon() -> None:
     }
 
 
+def test_ipsec_takes_precedence_over_flow_based_tunnels() -> None:
+    db = host(ovn_enable_flow_based_tunnels="true")
+    chassis(db, 0x10, "hv2", "192.0.2.2")
+    assert names(db) == ["ovn-geneve"]
+    feed(db, sb.SBGlobal, uuid(0x30), ipsec=True)
+    (wanted,) = db.items(MISSING)
+    assert dict(wanted.options)["remote_name"] == "hv2"
+
+
 def test_tunnel_to_a_vtep_gets_is_vtep_and_keeps_its_other_config_keys() -> None:
     db = host()
     chassis(db, 0x10, "hv2", "192.0.2.2")

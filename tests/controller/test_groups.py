@@ -5,10 +5,11 @@ from __future__ import annotations
 import pytest
 
 from pyovn.controller.facts import Allocators
-from pyovn.controller.lflow.groups import group_mod, in_parts, meter_mod
+from pyovn.controller.lflow.groups import group_mod, meter_mod
 from pyovn.controller.lflow.numbers import number_of
 from pyovn.controller.rule import resubmit
 from pyovn.logical.actions.environment import Bucket, GroupSpec
+from pyovn.openflow.large_groups import in_parts
 from pyovn.openflow.message import OF15, GroupCommand, MeterFlag
 from pyovn.openflow.message_codec import decode, encode
 from pyovn.schemas import sb
@@ -54,7 +55,7 @@ def test_meter_gets_the_rate_and_burst_of_a_set_meter_action() -> None:
 
 def test_large_group_is_sent_as_an_add_followed_by_insert_bucket_messages() -> None:
     allocators = Allocators()
-    buckets = tuple(Bucket(bucket_id=number, weight=100, actions=(resubmit(9),) * 8) for number in range(600))
+    buckets = tuple(Bucket(bucket_id=number, weight=100, actions=(resubmit(9),) * 8) for number in range(1000))
     group = group_mod(allocators, number_of(allocators.groups, GroupSpec(buckets=buckets, hash_fields="")))
     parts = [decode(encode(part, OF15, 1))[2] for part in in_parts(group)]
     assert [part.command for part in parts] == [
@@ -62,4 +63,4 @@ def test_large_group_is_sent_as_an_add_followed_by_insert_bucket_messages() -> N
         GroupCommand.INSERT_BUCKET,
         GroupCommand.INSERT_BUCKET,
     ]
-    assert [bucket.bucket_id for part in parts for bucket in part.buckets] == list(range(600))
+    assert [bucket.bucket_id for part in parts for bucket in part.buckets] == list(range(1000))

@@ -10,9 +10,10 @@ from pyovn.controller.facts import CONDITIONAL, Conditional, Copied, Fact, Ready
 from pyovn.ovsdb.operation import EVERY, Condition, Insert, Mutate, Mutation, Named, Update
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
+from tests.controller.ha_peers import peers
 from tests.controller.host import Host
-from tests.controller.rows import OURS, chassis, feed, host, tunnel, uuid
-from tests.controller.test_monitor_conditions import Far, binding_of, commit, has_flow, unanswered
+from tests.controller.remote_host import Far, binding_of, commit, has_flow, unanswered
+from tests.controller.rows import OURS, feed, uuid
 
 GROUP = uuid(0xF0)
 
@@ -30,15 +31,6 @@ def group(db: Engine, ours: int, theirs: int | None, watchers: tuple[str, ...] =
 def feed_member(db: Engine, number: int, ref: str, priority: int) -> None:
     """Add an HA_Chassis row."""
     feed(db, sb.HAChassis, uuid(number), chassis=ref, priority=priority)
-
-
-def peers(state: str, third: str) -> Engine:
-    """hv1 with tunnels to hv2 and hv3, whose BFD sessions are in these states."""
-    db = host()
-    for number, name, ip, each in ((0x10, "hv2", "192.0.2.2", state), (0x20, "hv3", "192.0.2.3", third)):
-        chassis(db, number, name, ip)
-        tunnel(db, number + 0x100, name, ip, number, state=each)
-    return db
 
 
 @pytest.mark.parametrize(

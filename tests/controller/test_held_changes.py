@@ -14,7 +14,7 @@ from pyovn.controller.lflow.names import PORT_GROUP_NAMES
 from pyovn.ovsdb.operation import Delete, Insert, Named, Update, by_uuid
 from pyovn.schemas import sb
 from tests.controller.host import database
-from tests.controller.test_monitor_conditions import Remote, commit
+from tests.controller.remote_host import Remote, commit
 
 DATAPATHS = 6
 MAX_LAG = 8

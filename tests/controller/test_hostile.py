@@ -32,8 +32,7 @@ from pyovn.ovsdb.row import table_schema, tables_of
 from pyovn.schemas import nb_settings, sb, sb_settings, vswitch, vswitch_settings
 from pyovn.schemas.setting import settings_of
 from tests.controller.host import Host, database
-from tests.controller.test_nonsense import sane_network, serves
-from tests.controller.test_qos import SHAPED
+from tests.controller.small_network import SHAPED, sane_network, serves
 from tests.northd.cells import cell, shared
 from tests.northd.stores import Pair
 from tests.ovsdb.nonsense import NUMBERS, WORDS

@@ -8,7 +8,7 @@ from pyovn.controller.injection import injected
 from pyovn.logical.lexer import LogicalError
 from pyovn.packet import slot
 from pyovn.packet.flow import parse_flow
-from tests.controller.test_commands import running
+from tests.controller.small_network import running
 
 TO = (
     "eth.src == 02:00:00:00:00:01 && eth.dst == 02:00:00:00:00:02 && ip4.src == 10.0.0.1 && ip4.dst == 10.0.0.2 "

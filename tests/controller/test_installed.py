@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.ofctrl.installed import FLOWS_A_TURN, OPTION, OpenFlowSession
+from pyovn.controller.ofctrl.installed import FLOWS_A_TURN, MAX_UNCONFIRMED, OPTION, OpenFlowSession
 from pyovn.controller.rule import Rule, resubmit
+from pyovn.logical.tables import Table
 from pyovn.openflow.action import DELETE_LEARNED, Clone, Controller, Ct, Group, Learn, Meter, WriteActions
 from pyovn.openflow.connection import channel_pair
+from pyovn.openflow.large_groups import MAX_BUCKETS
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import (
     AggregateReply,
@@ -15,6 +17,7 @@ from pyovn.openflow.message import (
     Band,
     BarrierReply,
     BarrierRequest,
+    Bucket,
     BundleAdd,
     BundleControl,
     BundleKind,
@@ -29,6 +32,9 @@ from pyovn.openflow.message import (
     GroupDescReply,
     GroupDescRequest,
     GroupMod,
+    GroupStats,
+    GroupStatsReply,
+    GroupStatsRequest,
     MeterCommand,
     MeterConfig,
     MeterConfigReply,
@@ -40,7 +46,7 @@ from pyovn.openflow.message import (
     TlvTableRequest,
 )
 from pyovn.openflow.versions import OF15
-from tests.openflow.test_connection import pump, session
+from tests.openflow.sessions import pump, session
 
 
 class Bench:
@@ -51,6 +57,7 @@ class Bench:
         self.bands = (Band(5),)
         self.has: dict[type, list[object]] = {}
         """The replies that describe the bridge's existing flows, groups and meters, keyed by the type of request."""
+        self.groups: dict[int, GroupDesc] = {}
         self.switch = OpenFlowSession(ours, lambda number: GroupMod(GroupCommand.ADD, number), self.meter)
 
     def meter(self, number: int) -> MeterMod:
@@ -73,6 +80,8 @@ class Bench:
                 self.peer.send(TlvTableReply((OPTION,) if known_options else ()), xid)
             elif isinstance(message, BarrierRequest):
                 self.peer.send(BarrierReply(), xid)
+            elif isinstance(message, GroupDescRequest):
+                self.peer.send(GroupDescReply((self.groups[message.group_id],)), xid)
             for reply in self.has.get(type(message), ()):
                 self.peer.send(reply, xid)
         self.switch.listen(now)
@@ -236,17 +245,75 @@ def restarted(had, wanted, groups=(), meters=(), **odd):
     bench.has = {
         AggregateRequest: [AggregateReply(0, 0, len(had))],
         FlowStatsRequest: [FlowStatsReply(tuple(dumped[:1]), more=True), FlowStatsReply(tuple(dumped[1:]))],
-        GroupDescRequest: [GroupDescReply(tuple(groups))],
+        GroupStatsRequest: [GroupStatsReply(tuple(map(statistics_of, groups)))],
         MeterConfigRequest: [MeterConfigReply(tuple(MeterConfig(number, 0) for number in meters))],
     }
+    bench.groups = {group.group_id: group for group in groups}
     bench.switch.want(wanted, ())
     bench.step()
     return bench
 
 
+def statistics_of(group):
+    return GroupStats(group.group_id, buckets=((0, 0),) * len(group.buckets))
+
+
+def first_update(bench):
+    """Answer the requests of a restarted session, and return all messages up to its first barrier."""
+    messages = []
+    for _ in range(3):
+        messages += bench.step()
+    assert bench.switch.connected
+    return messages
+
+
+def test_large_group_is_written_again_without_asking_for_its_description():
+    large = GroupDesc(5, 0, tuple(Bucket((), bucket_id=number) for number in range(MAX_BUCKETS + 1)))
+    rules = [rule(1, Group(5)), rule(2, Group(6))]
+    messages = first_update(restarted(rules, rules, [large, GroupDesc(6, GroupMod(GroupCommand.ADD, 6).type)]))
+    assert [each.group_id for each in messages if isinstance(each, GroupDescRequest)] == [6]
+    assert [each.group_id for each in messages if isinstance(each, GroupMod)] == [5]
+
+
+def test_learned_flows_stay_only_while_their_learn_action_is_unchanged():
+    table = Table.CHECK_LB_AFFINITY
+
+    def learning(cookie, timeout_s=60):
+        return rule(cookie, Learn(table, (), idle_timeout=timeout_s, cookie=cookie, flags=DELETE_LEARNED))
+
+    learned = [Rule(table, 32768, Match.of({"metadata": 10 + cookie}), (), cookie) for cookie in (1, 2, 3)]
+    bench = restarted([*learned, learning(1), learning(2), learning(3)], [learning(1), learning(2, 90)])
+    deleted = [each.match for each in first_update(bench) if isinstance(each, FlowMod) and each.table == table]
+    assert deleted == [learned[1].match, learned[2].match]
+
+
+def test_changes_collect_while_the_switch_is_behind():
+    bench = synced()
+    for number in range(1, 101):
+        bench.switch.want([rule(number)], ())
+        bench.switch.flush(0.0)
+    update = bench.switch.mark()
+    assert bench.step().count(BarrierRequest()) == MAX_UNCONFIRMED
+    assert bench.switch.confirmed < update
+    assert len(flows(bench.step())) == 100 - MAX_UNCONFIRMED
+    assert bench.switch.confirmed == update
+
+
+def test_promised_update_is_confirmed_although_its_changes_cancel_out():
+    bench = synced()
+    for number in range(1, MAX_UNCONFIRMED + 2):
+        bench.switch.want([rule(number)], ())
+        bench.switch.flush(0.0)
+    update = bench.switch.mark()
+    bench.switch.want((), [rule(MAX_UNCONFIRMED + 1)])
+    bench.step()
+    assert (bench.step(), bench.switch.confirmed) == ([BarrierRequest()], update)
+
+
 def test_no_flows_are_sent_to_a_bridge_that_already_has_them_all():
     rules = [rule(1), rule(2, Group(5))]
     bench = restarted(rules, rules, [GroupDesc(5, GroupMod(GroupCommand.ADD, 5).type)])
+    bench.step()
     bench.step()
     update = bench.switch.mark()
     assert bench.switch.confirmed < update
@@ -258,8 +325,7 @@ def test_no_flows_are_sent_to_a_bridge_that_already_has_them_all():
 def test_only_the_differences_are_sent_to_a_bridge_with_other_flows():
     had = [rule(1), rule(2, Group(6), Meter(8)), rule(3, resubmit(10)), rule(5, Group(5), Meter(7))]
     bench = restarted(had, [rule(1), rule(3), rule(4), had[3]], [GroupDesc(number, 3) for number in (5, 6)], (7, 8))
-    bench.step()
-    messages = bench.step()
+    messages = first_update(bench)
     assert flows(messages) == [(FlowCommand.DELETE_STRICT, 0), (FlowCommand.ADD, 3), (FlowCommand.ADD, 4)]
     groups = [(each.command, each.group_id) for each in messages if isinstance(each, GroupMod)]
     assert groups == [(GroupCommand.ADD_OR_MODIFY, 5), (GroupCommand.DELETE, 6)]

@@ -12,13 +12,17 @@ from pyovn.controller.rules import take_rules
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Named, by_uuid
 from pyovn.ovsdb.serving import request
 from pyovn.schemas import nb, sb
-from tests.controller.test_monitor_conditions import Far, Remote, binding_of, commit, has_flow, new_router, omniscient
+from tests.controller.remote_host import (
+    Far,
+    Remote,
+    binding_of,
+    commit,
+    has_flow,
+    new_router,
+    omniscient,
+    without_extension,
+)
 from tests.northd.stores import Pair
-
-
-def without_extension():
-    """During the block, servers lack `look_ahead`, as upstream's does."""
-    return patch.dict(request.METHODS, look_ahead=None)
 
 
 def router_link(name, number, **columns):

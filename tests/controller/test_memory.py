@@ -11,7 +11,7 @@ from pyovn.query import Engine
 from pyovn.query.engine import MIN_ROOTS
 from pyovn.schemas import sb
 from tests.controller.host import Host
-from tests.controller.test_controller import network, port
+from tests.controller.small_network import network, port
 
 
 def test_address_parse_cache_is_cleared_when_the_logical_flows_are_deleted(monkeypatch: pytest.MonkeyPatch) -> None:

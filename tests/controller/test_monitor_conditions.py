@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
-from itertools import count
 from random import Random
 from unittest import mock
 
@@ -14,9 +13,7 @@ from pyovn.controller import problems, routing
 from pyovn.controller.binding import additional, ha
 from pyovn.controller.binding import ports as binding
 from pyovn.controller.binding.local_datapaths import LOCAL
-from pyovn.controller.controller import Controller
 from pyovn.controller.evpn import neighbors
-from pyovn.controller.facts import ALLOCATORS, PROCESS, Allocators, CtZone, Fact, Process
 from pyovn.controller.host import ct_zones, mirrors, patch, qos
 from pyovn.controller.monitor_conditions import WIDE_S
 from pyovn.controller.needs import MANY
@@ -31,93 +28,26 @@ from pyovn.controller.pinctrl import (
     service_monitor,
 )
 from pyovn.controller.rules import take_rules
-from pyovn.controller.subscription import MAX_CLAUSES, Subscription
-from pyovn.controller.tables import OFTable
-from pyovn.daemons.ovn_controller import southbound_interests
-from pyovn.openflow.connection import channel_pair
-from pyovn.ovsdb.client.local import Local
-from pyovn.ovsdb.client.replica import Replica
+from pyovn.controller.subscription import MAX_CLAUSES
 from pyovn.ovsdb.operation import Condition, Delete, Insert, Named, Update, by_uuid
-from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
-from tests.controller.host import STARTUP_MS, FakeSwitch, Host, database, initialize
+from tests.controller.remote_host import (
+    Far,
+    Remote,
+    binding_of,
+    commit,
+    flow,
+    guard,
+    guarded,
+    has_flow,
+    new_router,
+    new_set,
+    omniscient,
+    stall,
+    unanswered,
+)
 from tests.northd import differential
 from tests.northd.random_rows import RandomRows
-from tests.ovsdb.wires import Wire, new_server
-
-PROCESS_FACT = Process("", "host.example", STARTUP_MS, "0e:00:00:00:00:01")
-
-
-class Remote:
-    """A host that reaches its southbound database through a simulated connection."""
-
-    def __init__(self, southbound) -> None:
-        self.near = Host(ip="192.0.2.77")
-        initialize(southbound)
-        self.sb = Local(southbound)
-        self.server = new_server(southbound)
-        self.start()
-
-    def start(self) -> None:
-        """Start a new ovn-controller with a new replica and an empty bridge."""
-        self.replica = Replica(sb, ["tcp:central"], tables=southbound_interests())
-        self.wire = Wire(self.replica, {"tcp:central": self.server}, port=1000 * (len(self.server.sessions) + 1))
-        ours, theirs = channel_pair()
-        self.switch = FakeSwitch(theirs)
-        self.agent = Controller(self.replica, Local(self.near.switchdb), ours, PROCESS_FACT, lambda: STARTUP_MS)
-
-    def replace_database(self, southbound) -> None:
-        """Let the host reconnect to a server of another database."""
-        self.wire.cut()
-        self.sb = Local(southbound)
-        self.server = self.wire.servers["tcp:central"] = new_server(southbound)
-
-    def turns(self, count: int = 25) -> Iterator[None]:
-        """Run `count` round trips, yielding in each one before its messages are delivered."""
-        for _ in range(count):
-            self.agent.tick(self.wire.now)
-            self.switch.run()
-            yield
-            self.wire.run(0.1)
-
-    def run(self, count: int = 25) -> None:
-        """Run `count` round trips, by default enough to settle."""
-        for _ in self.turns(count):
-            pass
-
-
-class Far(Remote):
-    """A remote host in a network with two switches, which have the ports vm-a and vm-b."""
-
-    def __init__(self) -> None:
-        super().__init__(database(sb, 1))
-        self.numbers = count(10)
-        for key, name in ((1, "a"), (2, "b")):
-            flow = {
-                "logical_datapath": Named("dp"),
-                "pipeline": "ingress",
-                "match": "1",
-                "actions": "next;",
-                "priority": key,
-            }
-            self.sb.transact(
-                [
-                    Insert(sb.DatapathBinding, {"tunnel_key": key, "type": "logical-switch"}, uuid_name="dp"),
-                    Insert(sb.PortBinding, {"logical_port": f"vm-{name}", "datapath": Named("dp"), "tunnel_key": 1}),
-                    Insert(sb.LogicalFlow, flow),
-                ]
-            )
-        self.sb.transact([Update(sb.SBGlobal, [], {"nb_cfg": 7})])
-
-    @property
-    def copied(self) -> set[int]:
-        """The priorities of the logical flows in the host's replica."""
-        return {row.priority for row in self.replica.rows(sb.LogicalFlow).values()}
-
-    @property
-    def acknowledged(self) -> int:
-        """The `nb_cfg` that the host has reported in Chassis_Private."""
-        return max((row.nb_cfg for row in self.sb.rows(sb.ChassisPrivate).values()), default=0)
 
 
 @pytest.fixture
@@ -191,23 +121,6 @@ def test_flow_that_moves_to_a_new_datapath_group_stays_installed(far: Far) -> No
     assert (moved.error, far.copied, far.switch.bundled) == (None, {2}, before)
 
 
-def guard(far, port, name, addresses):
-    """The operations that put a flow with an address set on a port's switch."""
-    (row,) = far.sb.find(sb.PortBinding, "logical_port", port)
-    flow = {
-        "logical_datapath": row.datapath,
-        "pipeline": "ingress",
-        "match": f"ip4.src == ${name}",
-        "actions": "drop;",
-        "priority": 77,
-    }
-    return [Insert(sb.AddressSet, {"name": name, "addresses": addresses}), Insert(sb.LogicalFlow, flow)]
-
-
-def guarded(far):
-    return sum(place[1] == 77 for place in far.switch.rules)
-
-
 def test_host_monitors_no_ports_or_address_sets_of_other_datapaths(far):
     far.sb.transact([*guard(far, "vm-a", "a", ("10.0.0.1",)), *guard(far, "vm-b", "b", ("10.0.0.2",))])
     far.near.plug("tap1", "vm-b", 5)
@@ -261,62 +174,11 @@ def test_continuously_plugged_ports_do_not_delay_other_changes(far):
     assert guarded(far) == 1
 
 
-def flow(datapath, priority, match="1"):
-    column = "logical_dp_group" if datapath == Named("g") else "logical_datapath"
-    return Insert(
-        sb.LogicalFlow,
-        {column: datapath, "pipeline": "ingress", "match": match, "actions": "drop;", "priority": priority},
-    )
-
-
-def binding_of(far, name):
-    (row,) = far.sb.find(sb.PortBinding, "logical_port", name)
-    return row
-
-
-def commit(far, *operations):
-    assert far.sb.transact(operations).error is None
-
-
-def has_flow(far, priority):
-    return any(place[1] == priority and place[0] == OFTable.INGRESS for place in far.switch.rules)
-
-
-def new_set(far, number):
-    return guard(far, "vm-a", f"s{number}", (f"10.0.0.{number % 250}",))
-
-
 def new_group(far, number):
     datapaths = (binding_of(far, "vm-a").datapath,)
     return [
         Insert(sb.LogicalDPGroup, {"datapaths": datapaths}, uuid_name="g"),
         flow(Named("g"), 77, f"tcp.dst == {number}"),
-    ]
-
-
-def new_router(far, number, *, has_gateway=False):
-    """The operations that add a router to the logical switch of vm-a.
-
-    The router becomes local on that switch's hosts, unless `has_gateway` gives it a gateway port elsewhere.
-    """
-    own = {
-        "type": "patch",
-        "datapath": Named("r"),
-        "tunnel_key": 1,
-        "logical_port": f"r{number}",
-        "options": {"peer": f"a{number}"},
-    }
-    theirs = {"datapath": binding_of(far, "vm-a").datapath, "tunnel_key": number, "logical_port": f"a{number}"}
-    operations = [Insert(sb.DatapathBinding, {"tunnel_key": number}, uuid_name="r"), flow(Named("r"), 5)]
-    if has_gateway:
-        operations.append(
-            Insert(sb.PortBinding, own | {"type": "chassisredirect", "logical_port": f"cr{number}", "tunnel_key": 2})
-        )
-        own = own | {"options": {"peer": f"a{number}", "chassis-redirect-port": f"cr{number}"}}
-    return [
-        *operations,
-        Insert(sb.PortBinding, own),
-        Insert(sb.PortBinding, own | theirs | {"options": {"peer": f"r{number}"}}),
     ]
 
 
@@ -392,16 +254,6 @@ def test_flows_of_a_ports_switch_and_of_its_router_are_installed_together(far):
     commit(far, *new_router(far, 9))
     far.near.plug("tap1", "vm-a", 5)
     assert {(has_flow(far, 1), has_flow(far, 5)) for _ in far.turns()} == {(False, False), (True, True)}
-
-
-def stall(far, *operations):
-    """Commit a transaction, and let the host receive the update but not yet the reply to its resulting condition
-    change.
-    """
-    commit(far, *operations)
-    far.wire.run(0.1)
-    far.agent.tick(far.wire.now)
-    far.switch.run()
 
 
 @pytest.fixture
@@ -556,11 +408,6 @@ def test_router_keeps_its_flows_while_its_port_becomes_a_distributed_gateway_por
     assert {has_flow(both, 5) for _ in both.turns()} == {True}
 
 
-def unanswered():
-    """A context manager in which the server sends updates, but the host sends no condition changes."""
-    return mock.patch.object(Subscription, "ask", return_value=False)
-
-
 def localnet(far, port):
     """The operation that makes a port's switch a provider network."""
     columns = {
@@ -697,17 +544,6 @@ FEW = (
     "acls_of_groups",
 )
 CASES = [(name, seed) for name in NETWORKS for seed in range(SEEDS)] or [*((name, 0) for name in FEW), (FEW[0], 1)]
-
-
-def omniscient(host):
-    """A query engine for the host that has all southbound rows, as with `ovn-monitor-all`."""
-    db = Engine()
-    agent = host.agent
-    db.feed([Fact(Process, PROCESS, None, PROCESS_FACT), Fact(Allocators, ALLOCATORS, None, agent.allocators)])
-    db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in agent.zones.of.items())
-    for tables in (host.sb.database.tables, host.near.switchdb.tables):
-        db.feed(Fact(data.table, uuid, None, row) for data in tables.values() for uuid, row in data.rows.items())
-    return db
 
 
 @pytest.mark.sampled(step=8)

@@ -10,11 +10,11 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from pyovn.openflow.text.match_text import parse_match
 from pyovn.ovsdb.operation import Insert, Named
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import Host
+from tests.controller.small_network import sane_network, serves
 from tests.ovsdb.nonsense import Nonsense, commit_valid
 
 pytestmark = pytest.mark.long
@@ -26,31 +26,6 @@ SOUTHBOUND = (
 )  # fmt: skip
 SWITCH = ("Interface", "Port", "Bridge")
 PLUGGED = ("p1", "x", "p2", "rp", "router", "", "sw0")
-KEY = 0xABCDE
-WANTED = parse_match(f"metadata={KEY:#x},dl_type=0x1234")
-
-
-def sane_network(host: Host) -> None:
-    """Add a valid port on this host, on its own datapath with one logical flow."""
-    host.plug("sane0", "sane", 99)
-    flow = {
-        "pipeline": "ingress",
-        "priority": 7,
-        "match": "eth.type == 0x1234",
-        "actions": "next;",
-        "logical_datapath": Named("d"),
-    }
-    host.network(
-        Insert(sb.DatapathBinding, {"tunnel_key": KEY}, "d"),
-        Insert(sb.PortBinding, {"logical_port": "sane", "tunnel_key": 1, "datapath": Named("d")}),
-        Insert(sb.LogicalFlow, flow),
-    )
-
-
-def serves(host: Host) -> bool:
-    """Whether the valid port is claimed and its logical flow is installed."""
-    (binding,) = host.sb.find(sb.PortBinding, "logical_port", "sane")
-    return binding.chassis is not None and WANTED in {rule.match for rule in host.switch.rules.values()}
 
 
 @given(seed=st.integers(0, 2**32), sizes=st.lists(st.integers(1, 60), min_size=1, max_size=3))

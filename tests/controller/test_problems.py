@@ -117,15 +117,12 @@ def test_duplicate_encap_ip_is_skipped_and_reported(caplog):
     assert {row.ip for row in rows(hv, sb.Encap) if row.chassis_name == "hv1"} == {"192.0.2.1", "192.0.2.3"}
     message = "'hv2' already has encap ip '192.0.2.2' and type 'geneve', cannot duplicate on 'hv1'"
     assert caplog.messages.count(message) == 1
-    remedy = "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.0.2.1,ADDRESS,192.0.2.3"
     entries = '["192.0.2.1","192.0.2.2","192.0.2.3"]'
     fact = f'{{"fact":"WrongEntry","key":"ovn-encap-ip","entries":{entries},"wrong":"192.0.2.2"}}'
     assert [row.external_ids for row in rows(hv, sb.ChassisPrivate)] == [
         {
             KEY: message,
-            "ovn-remedies": remedy,
             "ovn-subjects": "host",
-            "ovn-blanks": f"{crc32(remedy.encode()):08x} ADDRESS",
             "ovn-facts": f"{crc32(message.encode()):08x} {fact}",
         }
     ]
@@ -156,7 +153,7 @@ def test_unencrypted_ipsec_traffic_is_reported():
     hv.network(Update(sb.SBGlobal, [], {"ipsec": True}))
     hv.run()
     (private,) = rows(hv, sb.ChassisPrivate)
-    clear = "traffic to other hosts goes in clear, though NB_Global has ipsec=true"
+    failure = "tunnels cannot be encrypted, though NB_Global has ipsec=true"
     assert private.external_ids[KEY] == (
         "tunnels cannot be encrypted, though NB_Global has ipsec=true: Open_vSwitch.other_config has no certificate, "
         "private_key, ca_cert"
@@ -167,7 +164,7 @@ def test_unencrypted_ipsec_traffic_is_reported():
     hv.agent.know(IpsecMonitor, IPSEC_MONITOR, IpsecMonitor(False))
     hv.run()
     (private,) = rows(hv, sb.ChassisPrivate)
-    assert private.external_ids[KEY] == f"{clear}: ovs-monitor-ipsec does not run on this host"
+    assert private.external_ids[KEY] == f"{failure}: ovs-monitor-ipsec does not run on this host"
     hv.agent.know(IpsecMonitor, IPSEC_MONITOR, IpsecMonitor(True))
     hv.run()
     (private,) = rows(hv, sb.ChassisPrivate)

@@ -7,8 +7,8 @@ from __future__ import annotations
 from pyovn.ovsdb.operation import Condition, Delete, Insert, Mutate, Mutation, Named, Update, by_uuid
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import Host
+from tests.controller.small_network import SHAPED
 
-SHAPED = {"qdisc_queue_id": "2", "qos_physical_network": "phys", "qos_min_rate": "200000", "qos_max_rate": "300000"}
 FAST = {"max-rate": "34359738360"}
 
 

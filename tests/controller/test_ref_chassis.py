@@ -13,8 +13,7 @@ from pyovn.ovsdb.serving import request
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.vswitch_settings import HostIds, PortIds
 from tests.controller.host import database
-from tests.controller.test_lookahead import without_extension
-from tests.controller.test_monitor_conditions import Remote
+from tests.controller.remote_host import Remote, without_extension
 from tests.ovsdb.wires import new_server
 
 GATEWAYS = {"gw1", "gw2"}

@@ -6,7 +6,7 @@ import pytest
 
 from pyovn.ovsdb.operation import Mutate, Mutation, Update
 from pyovn.schemas import sb, vswitch
-from tests.controller.test_monitor_conditions import Far, binding_of, commit, flow, guarded, has_flow, new_set
+from tests.controller.remote_host import Far, binding_of, commit, flow, guarded, has_flow, new_set
 
 RAISE = Update(sb.SBGlobal, [], {"nb_cfg": 8})
 

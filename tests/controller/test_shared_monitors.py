@@ -12,7 +12,7 @@ from pyovn.ovsdb.client.copy import Copy, Interest
 from pyovn.ovsdb.operation import EVERY, Update
 from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.schemas import sb
-from tests.controller.test_monitor_conditions import Far, commit
+from tests.controller.remote_host import Far, commit
 
 
 def requests(interests):

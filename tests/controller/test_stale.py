@@ -6,7 +6,7 @@ from pyovn.lab import load
 from pyovn.ovsdb.operation import Update, by_uuid
 from pyovn.schemas import sb
 from tests.controller.host import Host, database
-from tests.controller.test_controller import network, port
+from tests.controller.small_network import network, port
 
 pytestmark = pytest.mark.long
 

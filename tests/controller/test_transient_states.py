@@ -13,7 +13,7 @@ from pyovn.ovsdb.operation import EVERY, Delete, Insert, Named, Update, by_uuid
 from pyovn.schemas import sb, vswitch
 from tests.controller import rows
 from tests.controller.host import Host
-from tests.controller.test_monitor_conditions import Far, binding_of, commit, stall, unanswered
+from tests.controller.remote_host import Far, binding_of, commit, stall, unanswered
 
 
 def flushes(host):

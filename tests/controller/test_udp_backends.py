@@ -11,7 +11,7 @@ from pyovn.openflow.message import CtFlush
 from pyovn.ovsdb.operation import EVERY, Delete, Insert, Update
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import Host
-from tests.controller.test_controller import network
+from tests.controller.small_network import network
 
 
 def host_that_loses_a_udp_backend(datapath_version: str, *, answers: bool = True) -> Host:

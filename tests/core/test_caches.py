@@ -35,13 +35,3 @@ def test_text_cache_is_bounded_and_is_cleared_with_the_others():
     TURNOVER.note(1, lambda: 100_000)
     remember("a")
     assert calls.count("a") == 3
-
-
-def test_text_cache_keeps_the_parameter_and_the_description_of_its_function():
-    @text_cache(10)
-    def shout(text):
-        """Use capitals."""
-        return text.upper()
-
-    assert shout(text="hello") == "HELLO"
-    assert (shout.__name__, shout.__doc__) == ("shout", "Use capitals.")

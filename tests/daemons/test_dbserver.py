@@ -23,7 +23,7 @@ from pyovn.runtime.io.storage import disk_world
 from pyovn.runtime.io.stream import open_stream
 from pyovn.schemas import nb
 from tests.runtime.processes import Place
-from tests.runtime.test_stream import Receiver
+from tests.runtime.receiver import Receiver
 
 
 @pytest.fixture

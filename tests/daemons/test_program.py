@@ -7,6 +7,7 @@ import re
 import select
 import signal
 import socket
+import stat
 import subprocess
 import sys
 import time
@@ -142,6 +143,16 @@ def test_monitor_and_restarted_daemon_write_to_the_new_log_after_a_rotation(plac
     os.kill(int((place.folder / "ovsdb-server.pid").read_text()), signal.SIGSEGV)
     eventually(lambda: place.appctl("version").startswith("ovsdb-server"))
     assert "1 crashes" in log.read_text() and old.read_text() == before
+
+
+def test_other_users_cannot_read_the_log_even_if_it_was_there_before_or_is_rotated(place: Place) -> None:
+    log = place.folder / "ovsdb-server.log"
+    log.touch()
+    log.chmod(0o644)
+    place.start("ovsdb-server", "--no-dbs")
+    old = log.rename(log.with_suffix(".1"))
+    place.appctl("vlog/reopen")
+    assert [stat.filemode(file.stat().st_mode)[-3:] for file in (old, log)] == ["---", "---"]
 
 
 def test_monitor_is_a_bare_interpreter_and_logs_that_its_daemon_was_killed(place: Place) -> None:

@@ -11,7 +11,7 @@ from pyovn.ovsdb.client.replica import MAX_PATIENCE, Replica
 from pyovn.ovsdb.operation import Insert
 from pyovn.ovsdb.protocol.reconnect import PROBE_INTERVAL_S
 from pyovn.schemas import nb, sb
-from tests.ovsdb.test_replica import commit
+from tests.ovsdb.switch_rows import commit
 from tests.ovsdb.wires import Wire, empty_database, new_server
 
 

@@ -120,6 +120,11 @@ def written_of(tmp_path, lines, command=()):
     return (tmp_path / "prog.log").read_text().splitlines()[1:]
 
 
+def test_messages_that_differ_only_in_a_uuid_are_limited_together(tmp_path):
+    lines = [(at, f"row {at:08x}-0000-4000-8000-000000000000 is refused") for at in range(1000)]
+    assert len(written_of(tmp_path, lines)) == 101
+
+
 def test_message_that_keeps_repeating_is_logged_once_an_hour_and_hides_no_other(tmp_path):
     refusals = [(at, f"ssl:192.0.2.1:{30000 + at // 8}: refused") for at in range(0, 3 * 3600, 8)]
     other = (2 * 3600 + 9, "ssl:192.0.2.2:30000: refused")

@@ -4,8 +4,7 @@ import json
 
 import pytest
 
-from tests.diagnostics.test_catalogue import lab_with, pings, problems
-from tests.diagnostics.test_harmless_fixes import why
+from tests.diagnostics.faulty_labs import lab_with, pings, problems, why
 from tests.diagnostics.why.small_network import type_in
 
 pytestmark = pytest.mark.long

@@ -10,12 +10,12 @@ from pyovn.catalogue.hosts import Host, unmapped
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.report import examine
 from pyovn.schemas import nb
-from tests.diagnostics.doctor.test_report import LabSystem
-from tests.diagnostics.why.small_network import in_lab, type_in
+from tests.diagnostics.doctor.lab_system import LabSystem
+from tests.diagnostics.faulty_labs import EMPTY_GROUP, SET, TRAPS, faults, lab_with, pings, problems
+from tests.diagnostics.why.small_network import type_in
 
 pytestmark = pytest.mark.ci_only
 
-SET = "ovs-vsctl set Open_vSwitch . external_ids:"
 VXLAN = f"node1# {SET}ovn-encap-type=vxlan\nnode2# {SET}ovn-encap-type=vxlan\n"
 LARGE_KEYS = "--wait=hv set NB_Global . options:vxlan_mode=false\n"
 RENAMED = "lsp-set-options vm2 requested-chassis=node2.example -- lsp-set-options vm3 requested-chassis=node2.example"
@@ -74,29 +74,6 @@ FAULTS = {
         "host node2.example now calls itself node2, which disconnects 2 ports",
     ),
 }
-
-
-def lab_with(commands):
-    lab = in_lab()
-    for line in commands.splitlines():
-        host, is_on_host, command = line.partition("# ")
-        lab.must(*(host, command) if is_on_host else ("node1", f"ovn-nbctl --wait=hv {line}"))
-        lab.wait(1)
-    return lab
-
-
-def faults(lab, host):
-    return [
-        fault for check in json.loads(lab.sh(host, "pyovn doctor --json").out)["checks"] for fault in check["faults"]
-    ]
-
-
-def problems(lab):
-    return json.loads(lab.must("node1", "ovn-nbctl --json problems"))["problems"]
-
-
-def pings(lab, address):
-    return lab.sh("node1", f"ip netns exec vm1 ping -c 2 -W 1 {address}").status == 0
 
 
 @pytest.mark.parametrize("name", FAULTS)
@@ -207,12 +184,6 @@ def test_floating_ip_that_is_also_the_snat_address_is_undefined_for_all_vms():
     lab.must("node1", "pyovn why vm1 vm2")
 
 
-EMPTY_GROUP = (
-    "pg-add guests vm1 -- pg-add nobody -- acl-add web from-lport 9 '(inport == @guests "
-    "|| inport == @nobody) && icmp' drop"
-)
-
-
 @pytest.mark.parametrize(
     ("upstream", "status", "severity"), [("", 1, "warning"), ("node2", 1, "error"), ("node1", 0, "error")]
 )
@@ -257,11 +228,6 @@ def test_drop_by_the_inport_of_a_remote_sender_is_listed_once_and_its_fix_drops_
     lab.must("node1", problem["fix"])
     assert lab.sync()
     assert not pings(lab, "10.0.1.3") and problems(lab) == []
-
-
-TRAPS = (
-    "set Logical_Switch_Port outside-r1 options:arp_proxy=192.0.2.0/24 -- lr-nat-add r1 dnat_and_snat 10.0.2.2 10.0.2.2"
-)
 
 
 def test_traps_of_upstreams_northd_are_listed_only_if_it_runs():

@@ -1,27 +1,17 @@
 """A proposed fix neither cuts off a running VM, nor exposes a tenant's switch, nor changes a row that is right."""
 
-import json
-
 import pytest
 
-from tests.diagnostics.test_catalogue import faults, lab_with, pings, problems
+from tests.diagnostics.faulty_labs import MIGRATION, faults, lab_with, pings, problems, why
 from tests.diagnostics.why.mistakes import NEW_LOCALNET
 from tests.diagnostics.why.small_network import type_in
 
 pytestmark = pytest.mark.long
 
-MIGRATION = (
-    "lsp-set-options vm3 requested-chassis=node2\n"
-    "node1# ovs-vsctl add-port br-int target -- set Interface target type=internal external_ids:iface-id=vm3"
-)
 EMPTY = (
     "ls-add empty -- lrp-add r1 r1-empty 02:00:00:00:05:01 10.0.5.1/24 -- lsp-add-router-port empty empty-r1 r1-empty"
 )
 INNER = "lb-add inner {vip}:80 10.0.2.2:80 -- ls-lb-add db inner"
-
-
-def why(lab, question):
-    return json.loads(lab.sh("node1", f"pyovn why --json --no-preview {question}").out)
 
 
 @pytest.mark.essential
@@ -29,10 +19,7 @@ def test_fix_for_a_waiting_migration_requests_both_hosts():
     lab = lab_with(MIGRATION)
     (fault,) = faults(lab, "node1")
     (problem,) = problems(lab)
-    published = lab.must("node1", "ovn-sbctl get Chassis_Private node1 external_ids")
     assert "node2,node1" in fault["fix"] and "node2,node1" in problem["fix"]
-    # The command that a host publishes for earlier tools is built from the port's name alone, so it chooses no host.
-    assert "requested-chassis=CHASSIS" in published
     type_in(lab, f"node1# {fault['fix']}")
     assert pings(lab, "10.0.1.3") and problems(lab) == []
 

@@ -2,8 +2,7 @@
 
 import pytest
 
-from tests.diagnostics.test_catalogue import lab_with, pings, problems
-from tests.diagnostics.test_harmless_fixes import why
+from tests.diagnostics.faulty_labs import lab_with, pings, problems, why
 from tests.diagnostics.why.small_network import type_in
 
 pytestmark = pytest.mark.long

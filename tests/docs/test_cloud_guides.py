@@ -49,7 +49,7 @@ def test_openstack_guide_can_be_pasted_into_the_lab_of_its_sample():
 )
 def test_files_of_the_sample_give_the_first_answers_of_the_openstack_guide(tmp_path, heading):
     step = steps(OPENSTACK, heading)[0]
-    step.check(on_own_machine(tmp_path, f'{step.command} --nb="$(pyovn sample broken-openstack)"').stdout)
+    step.check(on_own_machine(tmp_path, f"{step.command} --sample=broken-openstack").stdout)
 
 
 def test_packets_confirm_the_faults_of_the_sample():

@@ -21,10 +21,13 @@ def test_guide_ends_with_a_check_and_its_output(page):
 
 @pytest.mark.parametrize(
     ("module", "pattern"),
-    [("text.py", r'"([\w ]+)": (?:\[|answer\.|removal\.)'), ("history_text.py", r'\("(\w+)", (?:\(|history\.|some)')],
+    [
+        ("cli/answers/text.py", r'"([\w ]+)": (?:\[|answer\.|removal\.)'),
+        ("commands/why/history_text.py", r'\("(\w+)", (?:\(|history\.|some)'),
+    ],
 )
 def test_every_label_of_an_answer_is_explained(module, pattern):
-    labels = re.findall(pattern, (ROOT / "pyovn/cli/why" / module).read_text())
+    labels = re.findall(pattern, (ROOT / "pyovn" / module).read_text())
     page = prose(DOCS / "reference/why.md")
     assert labels
     assert [label for label in labels if f"`{label}`" not in page] == []

@@ -40,12 +40,9 @@ class Allowance(NamedTuple):
 
 
 ANY_OWNER = Allowance("a dictionary or set keeps the room of its deleted entries until it is rebuilt", 2, 40 * KB)
-RECENT_DOWNLOADS = Allowance("a server keeps its latest downloads until a timer drops them", extra=200 * KB)
 OWNERS = {
     CACHES: Allowance("they are cleared only when much has changed", extra=6 * MB),
     "History": Allowance("a server keeps transactions for clients that reconnect", extra=MIN_BYTES),
-    "Encodings._young": RECENT_DOWNLOADS,
-    "Encodings._old": RECENT_DOWNLOADS,
     "SharedValues": Allowance("each table remembers a fixed number of recent values", extra=3 * MB),
     "Stopwatch": Allowance("each stopwatch keeps its last 1,000 samples", extra=400 * KB),
     "Past": Allowance("each counter keeps its rates of the last hour", extra=400 * KB),

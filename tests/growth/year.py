@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pyovn.command_io.blocking import connect
+from pyovn.ovsdb.serving.encodings import KEPT_S
 from tests.growth.census import Census
 from tests.growth.host import DAEMONS, SERVERS, Host
 from tests.growth.year_daemon import OFFSET
@@ -156,6 +157,7 @@ class Cloud:
         # The least of several counts, because the number of loop iterations depends on how messages arrive.
         counts = [self._calls_for_a_change() for _ in range(3)]
         calls = {daemon: min(count[daemon] for count in counts) for daemon in DAEMONS}
+        self._let_downloads_expire()
         censuses = {daemon: self.host.census(daemon) for daemon in DAEMONS}
         return Measurements(censuses, self._largest_files, self._peaks, calls, log_lines, self._largest_numbers())
 
@@ -233,6 +235,15 @@ class Cloud:
         self.host.nbctl("sync")
 
     # Measurements
+
+    def _let_downloads_expire(self):
+        """Run the timer of the servers' caches of recent downloads, once for each of their two generations."""
+        for _ in range(2):
+            self._pass_time(KEPT_S)
+            for server in SERVERS:
+                # The turn that answers the first request runs the timer, at the latest before the second is answered.
+                self.host.appctl(server, "version")
+                self.host.appctl(server, "version")
 
     def _log_lines(self, since=None):
         lines = {daemon: (self.host.folder / f"{daemon}.log").read_bytes().count(b"\n") for daemon in DAEMONS}

@@ -33,17 +33,16 @@ class GuestHost(Host):
         need()
         super().__init__(folder, datapath, needs_module=datapath == "module")
         with within(self.namespace):
-            self._tap = open_tap("vm")
-            self._container = _socket_with_offloads("far-p1")
-            self._wire = _socket_with_offloads(f"far-{WIRE}")
+            self.senders = {"vm": open_tap("vm"), "container": socket_with_offloads("far-p1")}
+            self._wire = socket_with_offloads(f"far-{WIRE}")
         self.run("ip link set vm up")
         for device in ("p3", WIRE):
             self.run(f"ethtool -K {device} tx off")
         self.vsctl("add-port br0 vm", "set interface vm ofport_request=4")
 
-    def start(self, kind=None):
+    def start(self, kind=None, wrapper=""):
         try:
-            super().start(kind)
+            super().start(kind, wrapper)
         except AssertionError:
             provider = self.appctl("dpif/show-provider")
             if self.kind == "ebpf" and not provider.startswith(DESCRIPTIONS["ebpf"]) and "not permitted" in provider:
@@ -60,10 +59,9 @@ class GuestHost(Host):
     def send(self, sender, sent, exit_name):
         """Send a frame as "vm", as "container", or from the remote host through "geneve" or "vxlan"."""
         sent = Sent(sent.frame[:5] + bytes([EXITS[exit_name]]) + sent.frame[6:], sent.header)
-        descriptor = self._tap.fileno() if sender == "vm" else self._container.fileno()
+        descriptor = (self._wire if sender in TUNNELS else self.senders[sender]).fileno()
         if sender in TUNNELS:
             sent = sent.within(frames.tunnelled(sender, sent.frame))
-            descriptor = self._wire.fileno()
         # The kernel refuses some headers itself.
         with suppress(OSError):
             os.write(descriptor, bytes(sent.header) + sent.frame)
@@ -78,12 +76,12 @@ class GuestHost(Host):
         return self.arrivals()
 
     def close(self):
-        for sender in (self._tap, self._container, self._wire):
+        for sender in (*self.senders.values(), self._wire):
             sender.close()
         super().close()
 
 
-def _socket_with_offloads(device):
+def socket_with_offloads(device):
     sock = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, 0)
     sock.setsockopt(_SOL_PACKET, _VNET_HDR, 1)
     sock.bind((device, 0))

@@ -21,12 +21,6 @@ SEEDS = range(*map(int, os.environ.get("PYOVN_GUEST_SEEDS", "0:1").split(":")))
 FRAMES_PER_SEED = 60
 
 
-def expect_the_gap_of_the_module(host, request):
-    if host.kind == "module":
-        reason = "the module neither shows a frame's offloads to its flows, nor has an action that finishes them"
-        request.applymarker(pytest.mark.xfail(reason=reason, strict=False))
-
-
 def forbidden_arrivals(host, acl, dice, exits, cache):
     """Send odd frames, and describe each that has led to a forbidden one.
 
@@ -73,17 +67,14 @@ def test_frames_that_miss_the_cache_after_connection_tracking_obey_the_acl(host,
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("name", ACLS)
-def test_frames_that_match_a_cached_flow_obey_the_acl(host, name, seed, request):
-    expect_the_gap_of_the_module(host, request)
+def test_frames_that_match_a_cached_flow_obey_the_acl(host, name, seed):
     dice = Random(f"{name} cached {seed}")
     assert not forbidden_arrivals(host, ACLS[name], dice, list(EXITS), cache="all")
 
 
 @pytest.mark.parametrize("is_cached", [False, True], ids=["miss", "cached"])
 @pytest.mark.parametrize("name", ACLS)
-def test_known_tricks_do_not_pass_the_acl(host, name, is_cached, request):
-    if is_cached:
-        expect_the_gap_of_the_module(host, request)
+def test_known_tricks_do_not_pass_the_acl(host, name, is_cached):
     acl = ACLS[name]
     host.enforce(acl)
     passed = []

@@ -20,6 +20,7 @@ COMPILERS_KEYS = (
     "ovn-left-out",
     "ovn-last-tunnel-key",
     "ovn-resting-keys",
+    "ovn-tunnel-key",
     "ovn-vxlan-keys",
 )
 """The keys in NB_Global's `options` and `external_ids` that ovn-northd may change or remove."""

@@ -14,7 +14,8 @@ from pyovn.lab.disk import Disk
 from pyovn.ovsdb.client.copy import EVERYTHING, Copy
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.protocol.jsonrpc import Framer, Reply, Request, encode, messages
-from tests.histories.database_rows import FIXED_PORT, NAME, NEW, classes_for
+from pyovn.ovsdb.serving.remotes import RemoteOptions
+from tests.histories.database_rows import FIXED_PORT, NAME, NEW, PLAIN_PORT, READ_ONLY_PORT, classes_for
 from tests.histories.simulation import Process
 
 PATIENCE_S = 40
@@ -62,6 +63,10 @@ class ServerHost(Host):
             self.daemon.add(key, config)
         self.daemon.add_remote(f"ptcp:{FIXED_PORT}")
         self.daemon.add_remote(f"db:{NAME},Global,connections")
+        if self.name == "relay":
+            # By itself, a relay opens only the listeners that have a role.
+            self.daemon.add_remote(f"ptcp:{PLAIN_PORT}")
+            self.daemon.add_remote(f"ptcp:{READ_ONLY_PORT}", RemoteOptions(read_only=True))
 
     @property
     def database(self):

@@ -136,12 +136,20 @@ def state_of(tables):
     Columns that hold their defaults are left out, so that it does not depend on the schema.
     """
     return frozenset(
-        (name, uuid, _values(data, row)) for name, data in tables.items() for uuid, row in data.rows.items()
+        (name, uuid, _values(data.table, row)) for name, data in tables.items() for uuid, row in data.rows.items()
     )
 
 
-def _values(data, row):
-    values = ((column, getattr(row, column)) for column in _sorted(data.table))
+def state_after(state, changes):
+    """Apply a commit to a result of `state_of`. The database itself may already have later commits of its group."""
+    changed = {(change.old or change.new).uuid for change in changes}
+    kept = {row for row in state if row[1] not in changed}
+    rows = [change.new for change in changes if change.new is not None]
+    return frozenset(kept | {(row.__table__, row.uuid, _values(type(row), row)) for row in rows})
+
+
+def _values(table, row):
+    values = ((column, getattr(row, column)) for column in _sorted(table))
     return tuple(
         (column, tuple(value.items()) if isinstance(value, dict) else value) for column, value in values if value
     )

@@ -9,7 +9,7 @@ import logging
 from dataclasses import dataclass
 
 from pyovn.core.machine import NEVER
-from tests.histories.database_rows import NAME, READ_ONLY_PORT, ROLE_PORT, restorable, state_of, stored
+from tests.histories.database_rows import NAME, READ_ONLY_PORT, ROLE_PORT, restorable, state_after, state_of, stored
 
 AFTERMATH_S = 20
 """For how many seconds after a fault a dropped connection is still attributed to that fault."""
@@ -42,8 +42,6 @@ class Rules(logging.Handler):
         self.states = []
         self._positions = {}
         self._stored = set()
-        self._durable = 0
-        """The index of the last state that is certain to be on disk."""
         self._faults = {}
         """The end time of each fault, keyed by (host, kind). It is `NEVER` while the fault lasts."""
         self._seen = {}
@@ -52,22 +50,22 @@ class Rules(logging.Handler):
 
     # Events of the source server
 
-    def had(self, database, *, is_durable=False):
+    def had(self, database):
         """Record the source's current state."""
-        state = state_of(database.tables)
+        self._record(state_of(database.tables))
+
+    def _record(self, state):
         self._positions[state] = len(self.states)
         self._stored.add(stored(state))
-        self._durable = len(self.states) if is_durable else self._durable
         self.states.append(state)
-        self._may_insert = all(row.insert_delete for row in database.tables["RBAC_Permission"].rows.values())
+        permissions = [dict(values) for table, _, values in state if table == "RBAC_Permission"]
+        self._may_insert = all("insert_delete" in permission for permission in permissions)
 
-    def opened(self, database, *, after_power_cut):
-        """Check that the source lost no acknowledged commit when it reopened its file."""
-        allowed = self.states[self._durable :] if after_power_cut else self.states[-1:]
-        assert not allowed or stored(state_of(database.tables)) in map(stored, allowed), (
-            "an acknowledged commit is lost"
-        )
-        self.had(database, is_durable=after_power_cut)
+    def opened(self, database):
+        """Check that the source has every commit that anybody has heard of, even after a power cut."""
+        is_complete = not self.states or stored(state_of(database.tables)) == stored(self.states[-1])
+        assert is_complete, "an acknowledged commit is lost"
+        self.had(database)
 
     def committed(self, database, committed):
         """Check a commit at the source server: its transaction ran only once, was permitted, and did not run long after
@@ -85,7 +83,7 @@ class Rules(logging.Handler):
             )
             write.position = len(self.states) if database.schema.name == NAME else 0
         if database.schema.name == NAME:
-            self.had(database, is_durable=committed.durable)
+            self._record(state_after(self.states[-1], committed.changes))
 
     def _has_right(self, client, change):
         if client.port == READ_ONLY_PORT or client.server == "backup":

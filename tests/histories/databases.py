@@ -85,7 +85,6 @@ class Site:
         }
         self.hosts, self.source = self.servers | self.clients, self.servers["source"]
         self.backups = []
-        self._has_lost_power = False
         self._burst = (None, 0)
         self._create_files()
 
@@ -95,7 +94,7 @@ class Site:
         create_file(self.servers["backup"].world, FILE, rows.NEW)
         file = open_file(self.source.world, FILE)
         transact_json(file.database, rows.FIRST_ROWS)
-        self.rules.had(file.database, is_durable=True)
+        self.rules.had(file.database)
 
     def run(self, seconds, until=lambda: False):
         """Advance the simulation. After each loop iteration of a process, check that host's copy of the database."""
@@ -202,7 +201,7 @@ class Site:
             self.source.daemon.remove(NAME)
             self.run(seconds)
             self.source.daemon.add_file(FILE)
-            self.rules.opened(self.source.database, after_power_cut=False)
+            self.rules.opened(self.source.database)
 
     # Steps that inject and end faults
 
@@ -213,8 +212,7 @@ class Site:
         host.start()
         self.rules.started(host)
         if host is self.source:
-            self.rules.opened(host.database, after_power_cut=self._has_lost_power)
-            self._has_lost_power = False
+            self.rules.opened(host.database)
             self._watch_source(host.daemon.server)
 
     def _watch_source(self, server):
@@ -222,7 +220,7 @@ class Site:
 
         def converted(database, schema):
             convert(database, schema)
-            self.rules.had(self.source.database, is_durable=True)
+            self.rules.had(self.source.database)
 
         server.convert = converted
         server.on_commit = lambda name, committed: self.rules.committed(server.databases[name].database, committed)
@@ -235,7 +233,6 @@ class Site:
             self.rules.ended(host, "power cut" if is_power_cut else "crash")
         if is_power_cut and name in self.servers:
             host.disk.cut_power(self.simulation.random.randint)
-            self._has_lost_power |= host is self.source
         if starts_again:
             self.start(name)
 

@@ -17,6 +17,7 @@ OPEN_VSWITCH = f"{DEBIAN}/sbin/ovs-vswitchd"
 OVSDB_SERVER = f"{DEBIAN}/sbin/ovsdb-server"
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+NAMESPACES = "unshare", "--mount", "--net", "--pid", "--uts", "--fork", "--kill-child", "--mount-proc"
 
 
 @cache

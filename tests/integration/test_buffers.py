@@ -12,8 +12,8 @@ import struct
 import pytest
 
 from tests.integration import traffic
-from tests.integration.test_system_ports import veths as veths
 from tests.integration.two_switches import connect, exchange, need_fast_path
+from tests.integration.veths import veths as veths
 from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]

@@ -9,6 +9,7 @@ import pytest
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb
 from tests.docs.steps import play, steps
+from tests.integration.central_nodes import SLOW_ELECTIONS
 from tests.integration.needs import OVSDB_SERVER, need
 from tests.integration.network import network
 from tests.waiting import PATIENCE_S, eventually
@@ -23,10 +24,6 @@ MACHINES = {
     "relay": "192.0.2.4",
     "host1": "192.0.2.11",
 }
-SLOW_ELECTIONS = "start_ovsdb --db-nb-election-timer=4000 --db-sb-election-timer=4000"
-"""A longer RAFT election timer. With the default of one second, a leader that is waiting for a CPU could be replaced in
-the middle of a write.
-"""
 
 
 def run(net, name, commands):

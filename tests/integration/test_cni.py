@@ -16,6 +16,7 @@ from pyovn.runtime import pki
 from pyovn.runtime.certificates import read_certificate
 from tests.cli.containers.hosts import NETWORK
 from tests.integration.needs import need
+from tests.runtime.certificates import openssl
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
 
@@ -164,7 +165,7 @@ def test_cni_add_error_names_an_expired_ca_certificate(runtime, tmp_path):
     pki.request(f"{tmp_path}/nb", pki.BITS, force=False, is_unique=True)
     pki.sign(f"{tmp_path}/nb", tmp_path / "pki", "switch", force=False)
     valid = f"{tmp_path}/pki/switchca/cacert.pem"
-    pki.openssl(
+    openssl(
         "x509", "-in", valid, "-signkey", f"{tmp_path}/pki/switchca/private/cakey.pem", "-days", "0", "-out", authority
     )
     runtime.sh(f"ovn-nbctl set-ssl {key} {certificate} {valid} -- set-connection pssl:6641:127.0.0.1")

@@ -12,9 +12,9 @@ import pytest
 from pyovn.vswitch.datapath.ebpf.program.stages import ACK, RST, SYN
 from tests.integration import traffic
 from tests.integration.conversations import raw_socket
-from tests.integration.test_ebpf_datapath import counter, hosts, set_flows  # noqa: F401
-from tests.integration.test_system_ports import veths  # noqa: F401
+from tests.integration.ebpf_hosts import counter, hosts, set_flows  # noqa: F401
 from tests.integration.two_switches import appctl, silent_port
+from tests.integration.veths import veths  # noqa: F401
 from tests.vswitch.conntrack.frames import tcp, udp
 from tests.waiting import eventually
 

@@ -18,7 +18,7 @@ from tests.conntrack_oracle.comparison import last_result, report
 from tests.conntrack_oracle.scripts import Ends, Script, Step, script_of
 from tests.conntrack_oracle.trackers import EbpfDatapath, Module, PythonDatapath, Router
 from tests.integration.needs import need
-from tests.integration.test_system_ports import Veths
+from tests.integration.veths import Veths
 
 pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 

@@ -4,9 +4,9 @@ import pytest
 
 from tests.integration import traffic
 from tests.integration.conversations import raw_socket
-from tests.integration.test_ebpf_datapath import hosts, set_flows  # noqa: F401
-from tests.integration.test_system_ports import veths  # noqa: F401
+from tests.integration.ebpf_hosts import hosts, set_flows  # noqa: F401
 from tests.integration.two_switches import appctl, silent_port
+from tests.integration.veths import veths  # noqa: F401
 from tests.vswitch.board import udp
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]

@@ -10,7 +10,8 @@ import pytest
 from pyovn.ovsdb.row import schema_of
 from pyovn.programs.ovn_ctl import GROUPS, ROLES, SERVERS
 from pyovn.schemas import vswitch
-from tests.runtime.processes import Place, command
+from tests.integration.ctl_machine import DUMMY, Machine
+from tests.runtime.processes import command
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.long, pytest.mark.integration]
@@ -23,23 +24,6 @@ DAEMONS = {
     "controller": ["ovn-controller"],
     "controller_vtep": ["ovn-controller-vtep"],
 }
-DUMMY = "--ovs-vswitchd-options=--enable-dummy"
-
-
-class Machine(Place):
-    @property
-    def env(self):
-        return super().env | dict.fromkeys(("OVS_SYSCONFDIR", "OVN_SYSCONFDIR"), str(self.folder))
-
-    def must(self, name, *words):
-        done = self.run(name, *words)
-        assert done.returncode == 0, done.stderr
-        return done.stdout
-
-    def ovn(self, *words):
-        return self.must(
-            "ovn-ctl", "--ovn-manage-ovsdb=no", "--no-monitor", f"--db-sb-relay-remote=unix:{self.folder}/none", *words
-        )
 
 
 @pytest.fixture

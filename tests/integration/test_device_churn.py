@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.test_system_ports import veths
+from tests.integration.veths import veths
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]

@@ -21,10 +21,10 @@ from pyovn.packet.packet import Packet
 from pyovn.vswitch.datapath.ebpf.program.fragments import DATAGRAMS
 from tests.integration import traffic
 from tests.integration.conversations import MACS, ip_packet, raw_socket, summed
-from tests.integration.test_ebpf_datapath import counter, hosts, set_flows  # noqa: F401
-from tests.integration.test_system_ports import veths  # noqa: F401
+from tests.integration.ebpf_hosts import counter, hosts, set_flows  # noqa: F401
 from tests.integration.two_switches import appctl, connect, silent_port, stop_switch
-from tests.vswitch.test_fragments import MALFORMED, ONE, THREE, TWO, any_fragment, whole
+from tests.integration.veths import veths  # noqa: F401
+from tests.vswitch.fragments import MALFORMED, ONE, THREE, TWO, any_fragment, whole
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]

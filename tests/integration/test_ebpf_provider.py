@@ -23,24 +23,29 @@ from pyovn.vswitch.datapath.ebpf.program.connections import Connection, Zone
 from pyovn.vswitch.datapath.ebpf.program.settings import Settings
 from pyovn.vswitch.datapath.ebpf.provider import DEFAULT_SLOTS
 from pyovn.vswitch.host.devices import open_tap
-from tests.api.test_stored import LAYOUT_6, RESTART, slots_of_layout_6
+from tests.api.stored_samples import LAYOUT_6, RESTART, slots_of_layout_6
 from tests.integration import traffic
+from tests.integration.ebpf_hosts import (
+    add_second_host,
+    pair,
+)
 from tests.integration.needs import need
-from tests.integration.test_system_ports import Veths, send_bulk, veths  # noqa: F401
 from tests.integration.two_switches import (
     FEW,
     appctl,
     ending,
     exchange,
     ip,
-    need_fast_path,
     start_with,
     stop_switch,
     to_daemon,
     tunnel,
 )
-from tests.vswitch.test_daemon import our
+from tests.integration.veths import Veths, send_bulk, veths  # noqa: F401
+from tests.vswitch.namespace_hosts import our
 from tests.waiting import PATIENCE_S, eventually
+
+__all__ = ["pair"]
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
@@ -48,15 +53,6 @@ pytestmark = [pytest.mark.integration, pytest.mark.long]
 def ask(veths: Veths, *words: str) -> str:  # noqa: F811
     """Run an ovs-appctl command on host a."""
     return appctl(veths, "a", *words)
-
-
-@pytest.fixture
-def pair(veths):  # noqa: F811
-    """Two guests, one on a veth and one on an internal port, on the eBPF datapath."""
-    veths.guest("a", "g1", "10.0.0.1")
-    veths.machine("a", "m2", "10.0.0.2")
-    need_fast_path(veths)
-    return veths
 
 
 def carried(veths: Veths) -> int:  # noqa: F811
@@ -336,19 +332,12 @@ def test_a_tunnel_works_once_its_udp_port_is_free(pair, fast):
     eventually(lambda: ":4789" in pair.run("ss", "-4lun", host="a") and "error" not in pair.vsctl("a", "show"))
 
 
-def test_exit_with_cleanup_removes_the_devices_of_the_datapath(pair):
-    ask(pair, "exit", "--cleanup")
+@pytest.mark.parametrize("commands", [["exit --cleanup"], ["dpif/remove-guard-at-exit", "exit"]])
+def test_last_exit_removes_the_devices_of_the_datapath(pair, commands):
+    for command in commands:
+        ask(pair, *command.split())
     eventually(lambda: "ovs" not in pair.run("ip", "-brief", "link", host="a"))
     assert "m2" not in pair.run("ip", "-brief", "link", host="a")
-
-
-def add_second_host(pair):
-    """Add host b with the guest g3, and connect both hosts by the veth pair `wire`."""
-    pair.namespace("b")
-    pair.start("b")
-    pair.vsctl("b", "add-br", "br0")
-    pair.guest("b", "g3", "10.0.0.3")
-    pair.run("ip", "link", "add", "wire", "type", "veth", "peer", "name", "wire", "netns", f"{pair.name}-b", host="a")
 
 
 def test_all_tunnel_types_run_in_the_kernel(pair):

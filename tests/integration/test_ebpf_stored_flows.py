@@ -17,11 +17,11 @@ from pyovn.runtime.linux import bpf
 from pyovn.vswitch.datapath.ebpf.kernel import UPCALL_TAP_NAME
 from pyovn.vswitch.datapath.ebpf.provider import DEFAULT_SLOTS
 from pyovn.vswitch.host.devices import open_tap
-from tests.api.test_stored import DATA
+from tests.api.stored_samples import DATA
 from tests.integration import conversations, traffic
-from tests.integration.test_ebpf_datapath import assert_forwarded
-from tests.integration.test_system_ports import veths  # noqa: F401
+from tests.integration.ebpf_hosts import assert_forwarded
 from tests.integration.two_switches import need_fast_path, silent_port, stop_switch
+from tests.integration.veths import veths  # noqa: F401
 
 pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.needs import OPEN_VSWITCH, need
-from tests.integration.test_two_hosts import HERE, run_script
+from tests.integration.two_hosts import HERE, run_script
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 

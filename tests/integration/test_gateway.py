@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.needs import need
-from tests.integration.test_two_hosts import HERE, mixed, run_script
+from tests.integration.two_hosts import HERE, mixed, run_script
 
 pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 

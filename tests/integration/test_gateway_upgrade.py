@@ -11,7 +11,7 @@ import pytest
 
 from pyovn.schemas.__main__ import write
 from tests.integration.needs import SYSTEM_PATH, need
-from tests.integration.test_two_hosts import HERE, LIMIT_S, OURS, logs, mixed
+from tests.integration.two_hosts import HERE, LIMIT_S, OURS, logs, mixed
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 

@@ -24,7 +24,7 @@ from tests.integration.gateways import (
     running_gateways,
 )
 from tests.integration.needs import need
-from tests.integration.test_two_hosts import HERE
+from tests.integration.two_hosts import HERE
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
@@ -296,19 +296,9 @@ def test_doctor_and_metrics_report_a_gateway_that_yields_or_cannot(net):
 
 
 @needs_earlier_release
-def test_standby_of_an_earlier_release_is_not_yielded_to(net):
+def test_standby_of_an_earlier_release_is_yielded_to(net):
     with other_controller(net.standby, os.environ["PYOVN_EARLIER"]):
-        assert_standby_is_not_yielded_to(net)
-
-
-@needs_earlier_release
-def test_gateway_returns_when_its_successor_is_rolled_back_to_an_earlier_release(net):
-    net.configure(FAILOVER, "true")
-    net.first.sh(f"{PYOVN} drain")
-    with other_controller(net.standby, os.environ["PYOVN_EARLIER"]):
-        eventually(lambda: "drained, but cannot yield" in findings_of(net.first))
-        assert_stays_on_first(net)
-    net.await_service_by(net.standby)
+        assert_drain_moves_the_router(net)
 
 
 @pytest.mark.reference
@@ -331,3 +321,13 @@ def test_drain_moves_the_router_among_upstreams_daemons(mixed):
 def test_standby_with_upstreams_controller_is_not_yielded_to(mixed):
     with other_controller(mixed.standby, mixed.standby.upstream / "bin"):
         assert_standby_is_not_yielded_to(mixed)
+
+
+@pytest.mark.reference
+def test_gateway_returns_when_its_successor_is_rolled_back_to_upstreams_controller(mixed):
+    mixed.configure(FAILOVER, "true")
+    mixed.first.sh(f"{PYOVN} drain")
+    with other_controller(mixed.standby, mixed.standby.upstream / "bin"):
+        eventually(lambda: "drained, but cannot yield" in findings_of(mixed.first))
+        assert_stays_on_first(mixed)
+    mixed.await_service_by(mixed.standby)

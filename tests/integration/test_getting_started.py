@@ -8,13 +8,18 @@ import pytest
 
 from tests.docs.pages import blocks
 from tests.integration import needs
-from tests.integration.readers import follow, follow_tutorial, machines, run
+from tests.integration.readers import follow, follow_tutorial, run
+from tests.integration.tutorial_hosts import (
+    FIRST,
+    SECOND,
+    hosts,
+)
 from tests.waiting import PATIENCE_S
+
+__all__ = ["hosts"]
 
 pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
-FIRST = "host1"
-SECOND = "host2"
 
 SERVER = """
 import hashlib, os, socket
@@ -35,13 +40,6 @@ with socket.create_connection(("10.0.1.100", 80), {PATIENCE_S}) as peer, peer.ma
     peer.shutdown(socket.SHUT_WR)
     print("intact" if stream.read() == hashlib.sha256(data).digest() + data[:1_000_000] else "damaged")
 """
-
-
-@pytest.fixture
-def hosts():
-    """Two machines with nothing running, on one Ethernet."""
-    with machines(FIRST, SECOND) as made:
-        yield made
 
 
 def in_vm(hosts, host, vm, code):

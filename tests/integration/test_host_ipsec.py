@@ -8,7 +8,6 @@ from __future__ import annotations
 import pytest
 
 from tests.integration import traffic
-from tests.integration.test_system_ports import veths as veths
 from tests.integration.two_switches import (
     UNDERLAYS,
     appctl,
@@ -20,6 +19,7 @@ from tests.integration.two_switches import (
     passes,
     stop_switch,
 )
+from tests.integration.veths import veths as veths
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]

@@ -9,9 +9,9 @@ from contextlib import closing, suppress
 import pytest
 
 from pyovn.vswitch.host.devices import open_packet
-from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
-from tests.vswitch.test_hostile_frames import spoiled
+from tests.integration.veths import veths as veths
+from tests.vswitch.hostile_input import spoiled
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 

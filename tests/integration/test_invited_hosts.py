@@ -9,10 +9,11 @@ import pytest
 from pyovn.lab.real.real_network import RealNetwork
 from tests.docs.pages import blocks
 from tests.docs.steps import play
+from tests.integration.central_nodes import SLOW_ELECTIONS
 from tests.integration.needs import OVSDB_SERVER, need
-from tests.integration.test_clusters_page import SLOW_ELECTIONS
-from tests.integration.test_getting_started import FIRST, SECOND, run
-from tests.integration.test_getting_started import hosts as hosts
+from tests.integration.readers import run
+from tests.integration.tutorial_hosts import FIRST, SECOND
+from tests.integration.tutorial_hosts import hosts as hosts
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]

@@ -2,8 +2,9 @@
 
 import pytest
 
-from tests.integration.test_getting_started import FIRST, SECOND, run
-from tests.integration.test_getting_started import hosts as hosts
+from tests.integration.readers import run
+from tests.integration.tutorial_hosts import FIRST, SECOND
+from tests.integration.tutorial_hosts import hosts as hosts
 from tests.runtime.processes import Place
 
 pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]

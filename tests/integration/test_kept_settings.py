@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.integration.ctl_machine import DUMMY, Machine
 from tests.integration.needs import DEBIAN, SYSTEM_PATH
-from tests.integration.test_ctl_commands import DUMMY, Machine
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 

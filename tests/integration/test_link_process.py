@@ -12,12 +12,12 @@ import re
 import signal
 import time
 from contextlib import contextmanager
-from pathlib import Path
 
 import pytest
 
-from tests.integration.test_system_ports import veths as veths
 from tests.integration.two_switches import appctl, cable, ending, ip, need_fast_path, start_with, stop_switch
+from tests.integration.veths import veths as veths
+from tests.runtime.processes import is_gone
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
@@ -101,13 +101,6 @@ def link_processes(veths):
 
 def switch_pid(veths):
     return int((veths.folder / "a/ovs-vswitchd.pid").read_text())
-
-
-def is_gone(pid):
-    try:
-        return "(zombie)" in Path(f"/proc/{pid}/status").read_text()
-    except (FileNotFoundError, ProcessLookupError):
-        return True
 
 
 def working(veths, host):

@@ -4,37 +4,24 @@ daemon.
 
 from __future__ import annotations
 
-import os
 import re
-import signal
 import socket
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing
 
 import pytest
 
 from pyovn.vswitch.datapath.ebpf.program.upcall import BUDGET, MAX_TICKETS
 from pyovn.vswitch.host.devices import open_packet
-from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
 from tests.integration.two_switches import FRAME, appctl, need_fast_path, silent_port, tunnel
+from tests.integration.veths import stalled
+from tests.integration.veths import veths as veths
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 FLOOD = 12_000
 """More frames than a socket buffer holds."""
-
-
-@contextmanager
-def stalled(veths):
-    """Stop ovs-vswitchd with SIGSTOP during the block, so that its queues overflow."""
-    pid = int((veths.folder / "a/ovs-vswitchd.pid").read_text())
-    os.kill(pid, signal.SIGSTOP)
-    try:
-        eventually(lambda: "(stopped)" in veths.run("cat", f"/proc/{pid}/status"))
-        yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
 
 
 def counted(veths):

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import random
-import socket
-import threading
 
 import pytest
 
 from tests.integration.needs import OPEN_VSWITCH, need
 from tests.integration.network import network
-from tests.integration.traffic import connections
+from tests.integration.traffic import carried, connections
 
 pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
@@ -34,21 +32,6 @@ NETWORK = (
     "settle vm1 vm2 vm3 vm4",
 )
 WAYS = [("vm1", "vm2", "10.0.0.2"), ("vm4", "vm3", "10.0.0.3")]
-
-
-def carried(near, far, data):
-    """Send `data` from `near`, and return the bytes that `far` receives."""
-
-    def send():
-        near.sendall(data)
-        near.shutdown(socket.SHUT_WR)
-
-    sending = threading.Thread(target=send, daemon=True)
-    sending.start()
-    far.settimeout(120)
-    received = b"".join(iter(lambda: far.recv(1 << 16), b""))
-    sending.join()
-    return received
 
 
 def test_pyovn_vswitchd_interoperates_with_open_vswitch(tmp_path):

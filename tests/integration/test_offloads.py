@@ -8,10 +8,10 @@ import socket
 import pytest
 
 from tests.integration import traffic
-from tests.integration.test_ebpf_provider import add_second_host, pair  # noqa: F401
-from tests.integration.test_mixed_hosts import carried
-from tests.integration.test_system_ports import veths  # noqa: F401
+from tests.integration.ebpf_hosts import add_second_host, pair  # noqa: F401
+from tests.integration.traffic import carried
 from tests.integration.two_switches import tunnel
+from tests.integration.veths import veths  # noqa: F401
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 

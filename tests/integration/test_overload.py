@@ -15,11 +15,11 @@ import pytest
 from pyovn.packet.udp import Udp, build
 from pyovn.vswitch.datapath.ebpf.program.upcall import BUDGET
 from pyovn.vswitch.host.devices import open_packet
-from tests.integration.test_ebpf_datapath import counter, hosts, set_flows  # noqa: F401
-from tests.integration.test_lost_packets import stalled
-from tests.integration.test_system_ports import veths as veths
+from tests.integration.ebpf_hosts import counter, hosts, set_flows  # noqa: F401
 from tests.integration.traffic import inside
 from tests.integration.two_switches import FRAME, appctl, connect, silent_port
+from tests.integration.veths import stalled
+from tests.integration.veths import veths as veths
 from tests.vswitch.board import ipv6, udp
 from tests.waiting import eventually
 

@@ -17,8 +17,7 @@ from pyovn.programs import ovn_ctl, ovs_ctl
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.services import database_files, service, systemd
 from pyovn.services.commands import ServiceError
-from tests.integration.needs import OVSDB_SERVER
-from tests.integration.test_redundancy import faults
+from tests.integration.central_nodes import faults, member
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
 
@@ -439,17 +438,6 @@ def test_a_daemon_gets_its_umask_and_oom_score(place):
     process = Path("/proc", (place.folder / "ovsdb-server.pid").read_text().strip())
     assert (process / "oom_score_adj").read_text() == "123\n" and "Umask:\t0077\n" in (process / "status").read_text()
     assert place.run("ovs-ctl", "stop").returncode == 0
-
-
-def member(name):
-    """The ovn-ctl options that start the database `name` as a one-member RAFT cluster on a Unix socket."""
-    if not Path(OVSDB_SERVER).exists():
-        pytest.skip(f"needs Open vSwitch's {OVSDB_SERVER}")
-    return [
-        f"--cluster-server={OVSDB_SERVER}",
-        f"--db-{name}-cluster-local-proto=unix",
-        f"--db-{name}-cluster-local-addr=raft",
-    ]
 
 
 def test_standalone_database_becomes_a_cluster_with_its_rows_and_the_current_schema(place):

@@ -8,8 +8,8 @@ from contextlib import contextmanager, suppress
 import pytest
 
 from tests.integration.needs import need
-from tests.integration.test_system_ports import veths as veths
-from tests.vswitch.test_daemon import our
+from tests.integration.veths import veths as veths
+from tests.vswitch.namespace_hosts import our
 from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]

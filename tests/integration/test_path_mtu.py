@@ -11,8 +11,6 @@ from ipaddress import ip_address
 import pytest
 
 from pyovn.runtime.linux.routes import Routes
-from tests.integration.test_system_ports import send_bulk
-from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
 from tests.integration.two_switches import (
     FEW,
@@ -25,6 +23,8 @@ from tests.integration.two_switches import (
     to_daemon,
     tunnel,
 )
+from tests.integration.veths import send_bulk
+from tests.integration.veths import veths as veths
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]

@@ -8,19 +8,16 @@ from __future__ import annotations
 
 import re
 import select
-import socket
 import time
 
 import pytest
 
-from pyovn.openflow.message import BarrierReply, BarrierRequest, Error, Hello
-from pyovn.openflow.message_codec import decode, encode
 from tests.integration.needs import need
 from tests.integration.network import network
-from tests.integration.test_system_ports import interface, send_bulk, veths
+from tests.integration.queues import QOS, add_rules
 from tests.integration.traffic import catch, datagrams, shoot, working
-from tests.vswitch.board import parse_rule
-from tests.waiting import PATIENCE_S, eventually
+from tests.integration.veths import interface, send_bulk, veths
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
@@ -30,31 +27,6 @@ MBIT = 1_000_000
 TIME_S = 1.5
 BULK = 20_000_000
 """The number of bytes that `send_bulk` sends."""
-
-
-def add_rules(veths, *rules):
-    """Add OpenFlow flows to br0, and assert that the switch reports no error."""
-    with socket.socket(socket.AF_UNIX) as session:
-        session.settimeout(PATIENCE_S)
-        session.connect(f"{veths.folder}/a/br0.mgmt")
-        messages = (Hello((6,)), *map(parse_rule, rules), BarrierRequest())
-        session.sendall(b"".join(encode(message, 6, number) for number, message in enumerate(messages)))
-        pending = b""
-        replies = []
-        while not any(isinstance(message, BarrierReply) for message in replies):
-            pending += session.recv(65536)
-            while len(pending) >= 8 and len(pending) >= int.from_bytes(pending[2:4], "big"):
-                size = int.from_bytes(pending[2:4], "big")
-                replies.append(decode(pending[:size])[2])
-                pending = pending[size:]
-    assert not [message for message in replies if isinstance(message, Error)]
-
-
-QOS = (
-    "--id=@qos create qos type=linux-htb other-config:max-rate=100000000 queues=1=@slow,2=@fast -- "
-    "--id=@slow create queue other-config:min-rate=10000000 other-config:max-rate=10000000 -- "
-    "--id=@fast create queue other-config:min-rate=60000000"
-)
 
 
 def classes(shown):
@@ -96,6 +68,18 @@ def test_port_and_queue_rates_are_enforced(veths):
     assert "QoS: g4 linux-htb\nmax-rate: 100000000\n\nDefault:\n" in shown and "Queue 1:\n" in shown
     veths.vsctl("a", "clear", "port", "g4", "qos")
     eventually(lambda: "htb" not in veths.run("tc", "qdisc", "show", "dev", "g4", host="a"))
+
+
+@pytest.mark.parametrize("replacement", ["root pfifo", "root handle 1: htb default 1"])
+def test_queues_come_back_when_another_program_replaces_the_qdisc(veths, replacement):
+    def has_queues():
+        return "htb 1:3 " in veths.run("tc", "class", "show", "dev", "g1", host="a")
+
+    veths.guest("a", "g1", "10.0.0.1")
+    veths.vsctl("a", "set", "port", "g1", "qos=@qos", "--", *QOS.split())
+    eventually(has_queues)
+    veths.run("sh", "-c", f"tc qdisc del dev g1 root && tc qdisc replace dev g1 {replacement}", host="a")
+    eventually(has_queues)
 
 
 def test_tunnel_traffic_uses_the_queues_of_the_egress_device(veths):

@@ -3,11 +3,9 @@
 Clusters run upstream's ovsdb-server, on loopback.
 """
 
-import json
 import os
 import signal
 import socket
-import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
@@ -18,6 +16,7 @@ from pyovn.command_io.local_system import LocalSystem
 from pyovn.core.remote import bracketed
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.redundancy import clusters
+from tests.integration.central_nodes import PYOVN, faults
 from tests.integration.needs import OVSDB_SERVER
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
@@ -25,17 +24,8 @@ from tests.waiting import PATIENCE_S, eventually
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 NORTHBOUND = "OVN_Northbound"
-PYOVN = str(Path(sys.executable).with_name("pyovn"))
 REFERENCE = os.environ.get("PYOVN_REFERENCE")
 SERVER = f"{REFERENCE}/sbin/ovsdb-server" if REFERENCE else OVSDB_SERVER
-
-
-def faults(place, check):
-    """The faults that one check of `pyovn doctor` finds. The check must have run."""
-    done = place.program([PYOVN, "doctor", "--json", "--timeout=60"])
-    (result,) = (each for each in json.loads(done.stdout)["checks"] if each["name"] == check)
-    assert not result["not_checked"]
-    return result["faults"]
 
 
 def metric(place, name):

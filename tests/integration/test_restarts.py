@@ -14,8 +14,6 @@ from pyovn.vswitch.datapath.ebpf.kernel import UPCALL_TAP_NAME
 from pyovn.vswitch.host import takeover
 from pyovn.vswitch.host.devices import open_packet
 from tests.integration import traffic
-from tests.integration.test_system_ports import send_bulk
-from tests.integration.test_system_ports import veths as veths
 from tests.integration.two_switches import (
     FRAME,
     appctl,
@@ -27,6 +25,8 @@ from tests.integration.two_switches import (
     start_with,
     stop_switch,
 )
+from tests.integration.veths import send_bulk
+from tests.integration.veths import veths as veths
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]

@@ -13,9 +13,9 @@ import pytest
 
 from pyovn.programs import ovs_ctl
 from pyovn.services import service
-from tests.integration.test_ctl_commands import Machine
-from tests.integration.test_ovn_ctl import member
-from tests.integration.test_saved_flows import DUMMY, Host
+from tests.integration.central_nodes import member
+from tests.integration.ctl_machine import Machine
+from tests.integration.dummy_host import DUMMY, Host
 from tests.runtime.processes import command
 from tests.waiting import PATIENCE_S, eventually
 

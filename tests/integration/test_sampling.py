@@ -10,9 +10,9 @@ from contextlib import closing
 import pytest
 
 from pyovn.vswitch.host.devices import open_packet
-from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
 from tests.integration.two_switches import appctl, ip, need_fast_path, silent_port
+from tests.integration.veths import veths as veths
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.parametrize("provider", ["ebpf", "python"])]

@@ -3,20 +3,18 @@ switching to and from Open vSwitch. ovs-vswitchd uses dummy devices.
 """
 
 import os
-import shlex
 import socket
 import sys
 
 import pytest
 
 from pyovn.services import saved_flows
+from tests.integration.dummy_host import DUMMY, Host
 from tests.integration.needs import DEBIAN, OPEN_VSWITCH
-from tests.integration.test_ctl_commands import Machine
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.long, pytest.mark.integration]
 
-DUMMY = ("--enable-dummy=override", "--disable-system")
 FLOWS = """
 cookie=0x3e7,priority=900,icmp,in_port=1,actions=drop
 table=3,idle_timeout=900,importance=5,send_flow_rem,tun_metadata1=0x7,actions=meter:4,group:1
@@ -29,30 +27,6 @@ group_id=2,type=select,selection_method=hash,fields(ip_src,tcp_dst),bucket=bucke
 group_id=1,type=indirect,bucket=actions=group:2
 group_id=3,type=ff,bucket=watch_port:1,actions=group:1
 """
-
-
-class Host(Machine):
-    def ctl(self, *words):
-        return self.run(
-            "ovs-ctl", "--no-monitor", "--ovs-vswitchd-priority=0", f"--ovs-vswitchd-options={' '.join(DUMMY)}", *words
-        )
-
-    def ofctl(self, line, text=None):
-        done = self.run("ovs-ofctl", "-OOpenFlow10,OpenFlow15", *shlex.split(line), text=text)
-        assert done.returncode == 0, done.stderr
-        return done.stdout
-
-    def vsctl(self, line):
-        return self.must("ovs-vsctl", f"--timeout={PATIENCE_S}", *line.split())
-
-    def tables(self):
-        dumps = [f"{verb} br0" for verb in ("--no-stats dump-flows", "dump-groups", "dump-meters", "dump-tlv-map")]
-        dumps += ["--no-stats dump-flows old", "dump-groups old", "--no-stats dump-flows emptied"]
-        return [sorted(line for line in self.ofctl(dump).splitlines() if "xid=" not in line) for dump in dumps]
-
-    def assert_complete(self):
-        keys = "other_config:flow-restore-wait external_ids:ovs-ctl-restores-flows"
-        assert self.vsctl(f"--if-exists get Open_vSwitch . {keys}").split() == []
 
 
 @pytest.fixture
@@ -80,6 +54,21 @@ def test_ovs_ctl_restart_keeps_flows_groups_meters_and_tlv_maps(host):
     assert host.tables() == before
     host.assert_complete()
     assert not (host.folder / "saved-flows").exists()
+
+
+def test_restart_keeps_a_group_that_exceeds_one_message(host):
+    def buckets(first):
+        return ",".join(
+            f"bucket=bucket_id:{n},actions=ct(commit,nat(dst=10.0.0.1:{n}))" for n in range(first, first + 500)
+        )
+
+    host.ofctl("add-groups br0 -", f"group_id=9,type=select,{buckets(1)}")
+    for first in (501, 1001, 1501):
+        host.ofctl("add-groups br0 -", f"insert_bucket group_id=9,command_bucket_id=last,{buckets(first)}")
+    before = host.tables()
+    assert host.ofctl("dump-groups br0 9").count("bucket=") == 2000
+    assert host.ctl("restart").stderr == ""
+    assert host.tables() == before
 
 
 def test_restart_keeps_the_meaning_of_openflow_1_0_actions(host):

@@ -5,9 +5,9 @@ from contextlib import contextmanager
 
 import pytest
 
-from tests.integration.test_qos import QOS
-from tests.integration.test_system_ports import interface, veths
+from tests.integration.queues import QOS
 from tests.integration.two_switches import ip, need_fast_path, silent_port, start_with, stop_switch
+from tests.integration.veths import interface, veths
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]

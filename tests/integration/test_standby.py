@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from pyovn.command_io.blocking import BlockingClient, connect
-from tests.cli.test_northd import place, rows_of, start, tell
+from tests.cli.northd_process import place, rows_of, start, tell
 from tests.waiting import PATIENCE_S
 
 __all__ = ["place"]

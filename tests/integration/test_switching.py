@@ -11,10 +11,10 @@ from contextlib import ExitStack, closing
 import pytest
 
 from pyovn.vswitch.host.devices import open_packet
-from tests.integration.test_qos import add_rules
-from tests.integration.test_system_ports import interface
-from tests.integration.test_system_ports import veths as veths
+from tests.integration.queues import add_rules
 from tests.integration.traffic import inside
+from tests.integration.veths import interface
+from tests.integration.veths import veths as veths
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]

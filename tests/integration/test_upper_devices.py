@@ -6,10 +6,10 @@ from __future__ import annotations
 
 import pytest
 
-from tests.integration.test_host_stack import PROTOCOLS, answered, machine
-from tests.integration.test_system_ports import send_bulk
-from tests.integration.test_system_ports import veths as veths
+from tests.integration.host_stack import PROTOCOLS, answered, machine
 from tests.integration.two_switches import cable, ip, stop_switch
+from tests.integration.veths import send_bulk
+from tests.integration.veths import veths as veths
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.test_link_process import is_gone
-from tests.integration.test_qos import QOS
-from tests.integration.test_system_ports import interface, veths
+from tests.integration.queues import QOS
 from tests.integration.two_switches import appctl, connect, ip, need_fast_path, silent_port, start_with, stop_switch
+from tests.integration.veths import interface, veths
+from tests.runtime.processes import is_gone
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]

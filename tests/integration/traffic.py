@@ -15,6 +15,7 @@ import signal
 import socket
 import struct
 import subprocess
+import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Generic, TypeVar
@@ -292,3 +293,18 @@ def ping(client: str, address: str, seconds: float) -> list[float]:
     ]
     printed = subprocess.run(command, capture_output=True, text=True, check=False).stdout
     return sorted(float(found) * 1000 for found in re.findall(r"time=([0-9.]+) ms", printed))
+
+
+def carried(near, far, data):
+    """Send `data` from `near`, and return the bytes that `far` receives."""
+
+    def send():
+        near.sendall(data)
+        near.shutdown(socket.SHUT_WR)
+
+    sending = threading.Thread(target=send, daemon=True)
+    sending.start()
+    far.settimeout(120)
+    received = b"".join(iter(lambda: far.recv(1 << 16), b""))
+    sending.join()
+    return received

@@ -15,7 +15,7 @@ import pytest
 
 from pyovn.runtime.process.descriptors import pidfd_open
 from tests.integration import traffic
-from tests.integration.test_system_ports import Veths
+from tests.integration.veths import Veths
 from tests.waiting import PATIENCE_S, eventually
 
 UNDERLAYS = {4: ("192.0.2.{}", 24), 6: ("fd00::{}", 64)}

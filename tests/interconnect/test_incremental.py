@@ -14,7 +14,7 @@ from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, by_uuid
 from pyovn.schemas import nb
 from tests.interconnect.random_lines import START, ZONES, random_line
-from tests.interconnect.test_routes import learned, start
+from tests.interconnect.routed_zones import learned, start
 from tests.interconnect.zones import Zones
 
 SEEDS = int(os.environ.get("PYOVN_SEEDS", "4"))

@@ -130,7 +130,7 @@ case_vlan_devices_of_a_port() {
 
 case_a_deleted_qdisc_comes_back() {
     flows "in_port=g,actions=drop"
-    on a tc qdisc del dev g clsact 2>/dev/null || true
+    on a tc qdisc del dev g ingress 2>/dev/null || true
     eventually has 'n_packets=[1-9]' bash -c "nsenter --net=/run/netns/g ping -c1 -W0.1 -b 10.0.0.255; ovs-ofctl dump-flows br0"
 }
 

@@ -90,7 +90,8 @@ theirs stop
 warnings >"$work/usual"
 ours start
 check migration pyovn
-tc filter show dev vm2 ingress | lacks .
+tc filter show dev vm2 ingress | lacks police
+ip link show ovs-finish >/dev/null
 
 ours restart
 check restart pyovn
@@ -100,12 +101,15 @@ for daemon in ovsdb-server ovs-vswitchd; do ours --supervised=$daemon restart; d
 check upgrade pyovn
 
 ours save-flows "$work/kept"
+ours remove-guard
 ours stop
 theirs --no-ovs-vswitchd start
 sh "$work/kept/restore" wait
 theirs --no-ovsdb-server start
 sh "$work/kept/restore"
 check "migration back" '\) [0-9.]+$'
+tc filter show dev vm2 ingress | grep police >/dev/null
+ip link | lacks ovs-finish
 
 warnings | comm -13 "$work/usual" - | lacks .
 echo "ok warnings"

@@ -154,7 +154,8 @@ case_the_hosts_vlan_devices_and_filters() {
     printf '%s\n' "link add v8 link eth0 up type vlan id 8" "addr add 10.8.0.1/24 dev v8" | ip -n g1 -batch -
     reaches g1 10.8.0.9
     reaches g1 10.0.0.2
-    on a tc qdisc add dev p1 ingress
+    # Before Linux 6.6, the guard has added this qdisc already.
+    on a tc qdisc replace dev p1 ingress
     on a tc filter add dev p1 ingress protocol ip u32 match ip dst 10.0.0.2 action drop
     blocked g1 10.0.0.2
     on a tc qdisc del dev p1 ingress

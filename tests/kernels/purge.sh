@@ -12,7 +12,7 @@ sed s/#DIVERTED#// debian/pyovn.postrm >/tmp/postrm
 mkdir /tmp/bin
 ln -s /bin/true /tmp/bin/py3clean
 installed() { PATH=/tmp/bin:$(dirname "$PYTHON"):/usr/sbin:/usr/bin "$@"; }
-state() { ls /sys/class/net; tc qdisc show dev card root | cut -d ' ' -f 2; }
+state() { ls /sys/class/net; tc qdisc show dev card | cut -d ' ' -f 2; }
 
 ip netns add admin
 ip link add card up type veth peer name eth0 netns admin
@@ -24,16 +24,18 @@ installed ovs-ctl start --no-monitor >/dev/null
 installed ovs-vsctl add-br br-ex -- add-port br-ex card qos=@q -- --id=@q create QoS type=linux-htb \
     -- add-port br-ex tap0 -- set Interface tap0 type=tap \
     -- add-port br-ex tunnel -- set Interface tunnel type=geneve options:remote_ip=192.0.2.9 >/dev/null
-running=$(state)
-for name in ovs-system genev_sys_6081 tap0 htb; do grep -qx $name <<<"$running"; done
+for name in ovs-system ovs-finish genev_sys_6081 tap0 htb; do state | grep -x $name >/dev/null; done
+running=$(state | grep -vE '^(ovs-finish|ingress)')
 
 installed sh debian/pyovn.prerm remove
 installed sh /tmp/postrm purge
 [ "$(state)" = "$running" ]
-echo "ok: the datapath stays while an ovs-vswitchd is installed"
+echo "ok: the guard is gone, and the datapath stays while an ovs-vswitchd is installed"
 
 installed sh debian/pyovn.prerm remove
 installed ovs-ctl start --no-monitor >/dev/null
+installed ovs-vsctl set Open_vSwitch . external_ids:settled=yes
+running=$(state)
 PATH=/usr/sbin:/usr/bin sh /tmp/postrm purge
 [ "$(state)" = "$running" ]
 echo "ok: the datapath stays while an ovs-vswitchd runs"

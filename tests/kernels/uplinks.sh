@@ -155,6 +155,16 @@ for line in ("init", "req+sign a", "req+sign b", "req other", "self-sign other")
     on a ip xfrm policy | grep -A2 'dport 4789' | grep -q 'action block'
     ask a exit
     ask b exit
+    # Without strongSwan's policies, the switch's own block the tunnel.
+    for host in a b; do eventually lacks tmpl on $host ip xfrm policy; done
+    for provider in python ebpf module; do
+        use $provider
+        refused
+        before=$(received g eth0)
+        on b ping -c2 -W1 -b 10.0.0.255 >/dev/null 2>&1 || true
+        [ "$(received g eth0)" = "$before" ]
+    done
+    vsctl a remove interface tun options remote_cert
     eventually lacks 6081 on a ip xfrm policy
     reaches g 10.0.0.2
 }
@@ -182,15 +192,17 @@ case_ovn_ipsec() { # As docs/guides/ipsec.md says, on invited hosts c and d with
     done
     reaches c1 10.0.0.2
     ours c ovn-nbctl set nb_global . ipsec=true
+    for host in c d; do eventually has 'action block' on $host ip xfrm policy; done
+    for host in c d; do on $host nft reset counter ip wire clear >/dev/null; done
+    lacks 'bytes from' on c1 ping -c3 -W1 10.0.0.2
     for host in c d; do
         eventually has 'tunnels cannot be encrypted' cat "$work/$host/ovn-controller.log"
         vsctl $host set open_vswitch . other_config:{certificate="$work/$host/ovn/host-cert.pem",private_key="$work/$host/ovn/host-privkey.pem"} \
             other_config:ca_cert="$work/$host/ovn/host-cacert.pem"
         monitor $host
     done
-    for host in c d; do eventually has 6081 on $host ip xfrm policy; done
+    for host in c d; do eventually has tmpl on $host ip xfrm policy; done
     reaches c1 10.0.0.2
-    for host in c d; do on $host nft reset counter ip wire clear >/dev/null; done
     reaches c1 -s 1322 -M do 10.0.0.2
     for host in c d; do
         has 'INSTALLED, TRANSPORT' ask $host tunnels/show

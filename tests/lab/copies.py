@@ -7,20 +7,18 @@ import random
 import sys
 from io import StringIO
 
-from pyovn.cli.options import parse_options
-from pyovn.cli.why import ask
 from pyovn.lab.mistake import Mistake
 from pyovn.programs.lab.copy import start_copy
-from pyovn.programs.subcommands.lab import OPTIONS
-from pyovn.programs.subcommands.why import ThisHost
+from pyovn.programs.this_host import ThisHost
 from tests.clouds.answers import refuse
+from tests.commands.running import call_of, run_with
 
 TRAFFIC = ("icmp", "tcp/22", "tcp/80", "tcp/5432", "udp/6000")
 UNKNOWN = 2
 
 
 def copy_of(databases):
-    return start_copy(parse_options([f"--nb={databases}"], OPTIONS))
+    return start_copy(call_of("lab", f"--nb={databases}"))
 
 
 def passes(copy, sender, destination, traffic, size=0):
@@ -43,7 +41,7 @@ def why(databases, *question):
     """The exit status and the verdict of `pyovn why` on the original files."""
     output = StringIO()
     words = [f"--nb={databases}", "--no-preview", *question]
-    status = ask.run(words, {}, out=output, err=StringIO(), connect=refuse, host=ThisHost())
+    status = run_with("why", words, {}, out=output, err=StringIO(), connect=refuse, host=ThisHost())
     return status, output.getvalue().partition("\n")[0]
 
 

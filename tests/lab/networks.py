@@ -8,6 +8,7 @@ from random import Random
 
 from pyovn.lab import Network
 from pyovn.packet import arp, ethernet, icmp4, icmp6, ipv4, ipv6, tcp, udp
+from pyovn.packet.address import format_mac
 from pyovn.packet.ethernet import Ethernet
 
 NODES = ("hv1", "hv2", "hv3")
@@ -78,7 +79,7 @@ def _machine(plan: Plan, switch: int, number: int) -> None:
         name, random.choice(NODES), switch, _mac(1, switch, number), int(IPv4Address(f"10.0.{switch}.{number}")), v6
     )
     plan.machines.append(machine)
-    mac = ethernet.mac_text(machine.mac)
+    mac = format_mac(machine.mac)
     v4_text = str(IPv4Address(machine.v4))
     v6_text = str(IPv6Address(v6))
     shapes = [
@@ -112,10 +113,10 @@ def _attach(plan: Plan, router: int, switch: int) -> None:
     more = f" {v6}/64" if plan.random.random() < 0.6 else ""
     plan.gateways.setdefault(switch, []).append((mac, int(v4), int(v6)))
     plan.commands += [
-        f"lrp-add r{router} r{router}-s{switch} {ethernet.mac_text(mac)} {v4}/24{more}",
+        f"lrp-add r{router} r{router}-s{switch} {format_mac(mac)} {v4}/24{more}",
         f"lsp-add s{switch} {side}",
         f"lsp-set-type {side} router",
-        f"lsp-set-addresses {side} {plan.random.choice(['router', ethernet.mac_text(mac)])}",
+        f"lsp-set-addresses {side} {plan.random.choice(['router', format_mac(mac)])}",
         f"lsp-set-options {side} router-port=r{router}-s{switch}",
     ]
 

@@ -18,17 +18,17 @@ def add_address(net, vm, address):
 
 
 @pytest.mark.parametrize(
-    ("addresses", "is_enforced"),
+    ("addresses", "is_valid"),
     [(" 10.0.1.2,10.0.1.9", True), (",10.0.1.2, 10.0.1.9/255.255.255.0", True), (" 10.0.1.2 10.0.1.300", False)],
 )
-def test_port_security_is_enforced_or_reported_as_off_if_its_syntax_is_invalid(addresses, is_enforced):
+def test_port_security_is_enforced_and_an_invalid_address_is_reported(addresses, is_valid):
     net = load(TOPOLOGY)
     net.must("node1", f"ovn-nbctl --wait=hv lsp-set-port-security vm1 '{mac_of(net, 'vm1')}{addresses}'")
     add_address(net, "vm1", "10.0.1.77")
     assert net.sh("vm1", "ping -c 1 -W 1 -I 10.0.1.2 10.0.1.3").status == 0
-    assert (net.sh("vm1", "ping -c 1 -W 1 -I 10.0.1.77 10.0.1.3").status != 0) == is_enforced
+    assert net.sh("vm1", "ping -c 1 -W 1 -I 10.0.1.77 10.0.1.3").status != 0
     problems = net.sh("node1", "ovn-nbctl problems").out
-    assert "port_security" not in problems if is_enforced else "port security is off" in problems
+    assert ("port_security" not in problems) == is_valid
 
 
 @pytest.mark.parametrize("further", [" 10.0.1.9", ",10.0.1.9", " 10.0.1.9/255.255.255.0"])

@@ -14,8 +14,8 @@ from typing import TypeAlias
 
 import pytest
 
+from pyovn.cli.served_database import fetch_through
 from pyovn.cli.trace import DATABASE
-from pyovn.cli.why.servers import fetch_through
 from pyovn.diagnostics.engine.trace import network as traced
 from pyovn.diagnostics.engine.trace.request import fate
 from pyovn.lab import Network

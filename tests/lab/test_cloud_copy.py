@@ -9,11 +9,11 @@ import pytest
 from pyovn.lab import load, save
 from pyovn.lab.prompt import Prompt
 from pyovn.ovsdb.storage.record import snapshot
-from pyovn.programs.subcommands.lab import main
 from tests.clouds.answers import probes_in
-from tests.diagnostics.clouds.test_recorded_probes import RECORDINGS
+from tests.commands.running import run_pyovn
+from tests.diagnostics.clouds.recorded_clouds import RECORDINGS
 from tests.lab.copies import copy_of, passes, sampled_comparisons
-from tests.lab.test_health import states, two_hosts
+from tests.lab.health_checks import states, two_hosts
 
 OPENSTACK = RECORDINGS / "openstack/databases/24"
 
@@ -109,7 +109,7 @@ def test_physical_router_gets_no_route_to_addresses_behind_snat():
 
 @pytest.mark.long
 def test_replies_return_to_a_routed_network_by_a_route_that_a_note_names(capsys):
-    assert main([f"--nb={RECORDINGS}/lxd/databases/6", "-c", "mail ping -c 2 1.1.1.1"]) == 0
+    assert run_pyovn("lab", [f"--nb={RECORDINGS}/lxd/databases/6", "-c", "mail ping -c 2 1.1.1.1"]) == 0
     assert "assumes that the physical router routes 203.0.113.2 via 172.24.4.101" in capsys.readouterr().err
 
 
@@ -120,7 +120,7 @@ def test_copy_changes_no_file_and_opens_no_socket(tmp_path, monkeypatch, capsys)
     for method in ("connect", "connect_ex", "bind"):
         monkeypatch.setattr(socket.socket, method, lambda *arguments: pytest.fail("the copy has used a real socket"))
     lines = ["ovn-nbctl set-connection ptcp:6641:127.0.0.1", "ovn-nbctl ls-add new", "web3 ping -c 2 1.1.1.1"]
-    assert main([f"--nb={tmp_path}/cloud", *(f"-c{line}" for line in lines)]) == 0
+    assert run_pyovn("lab", [f"--nb={tmp_path}/cloud", *(f"-c{line}" for line in lines)]) == 0
     assert {path: path.read_bytes() for path in (tmp_path / "cloud").iterdir()} == before
 
 
@@ -128,18 +128,18 @@ def test_copy_changes_no_file_and_opens_no_socket(tmp_path, monkeypatch, capsys)
 def test_copy_without_a_southbound_database_invents_hosts_and_says_so(tmp_path, capsys):
     northbound = tmp_path / "nb.db"
     northbound.write_bytes(gzip.decompress((OPENSTACK / "central-ovnnb_db.db.gz").read_bytes()))
-    assert main([f"--nb={northbound}", "-c", "web3 ping -c 2 1.1.1.1"]) == 0
+    assert run_pyovn("lab", [f"--nb={northbound}", "-c", "web3 ping -c 2 1.1.1.1"]) == 0
     assert "without a southbound database" in capsys.readouterr().err
 
 
 def test_copy_of_several_zones_is_refused_with_the_way_to_choose_one(capsys):
-    assert main([f"--nb={RECORDINGS}/kubernetes/databases/19", "-c", "show"]) == 2
-    assert "the lab copies one zone; --nb=PATH#TEXT" in capsys.readouterr().err
+    assert run_pyovn("lab", [f"--nb={RECORDINGS}/kubernetes/databases/19", "-c", "show"]) == 2
+    assert "a copy needs the files of one zone; --nb=PATH#TEXT" in capsys.readouterr().err
 
 
 def test_file_that_is_no_database_is_refused_in_one_line(tmp_path, capsys):
     (tmp_path / "nb.db").write_text("hello\n")
-    assert main([f"--nb={tmp_path}/nb.db", "-c", "show"]) == 2
+    assert run_pyovn("lab", [f"--nb={tmp_path}/nb.db", "-c", "show"]) == 2
     assert capsys.readouterr().err.count("\n") == 1
 
 

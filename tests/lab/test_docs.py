@@ -12,7 +12,7 @@ from pyovn.lab.page.page import known_programs
 from pyovn.lab.page.prompts import ELSEWHERE
 from pyovn.lab.prompt import COMMANDS
 from pyovn.lab.topology_file import SMALL
-from pyovn.programs.subcommands.lab import main
+from tests.commands.running import run_pyovn
 from tests.docs.pages import blocks
 from tests.docs.reader import Reader
 from tests.docs.steps import play
@@ -32,14 +32,14 @@ def test_example_of_a_vm_on_a_port_matches_the_output(tmp_path):
 def test_topology_examples_load(capsys):
     (toml,) = blocks("docs/reference/lab.md", language="toml")
     (yaml,) = blocks("docs/reference/lab.md", language="yaml")
-    assert (main(["--example"]), capsys.readouterr().out) == (0, toml)
+    assert (run_pyovn("lab", ["--example"]), capsys.readouterr().out) == (0, toml)
     assert "time=20." in load(yaml).vms["vm1"].ping("10.0.1.50").text
 
 
 def test_example_page_of_the_lab_reference_runs_as_written(tmp_path, capsys):
     (page,) = blocks("docs/reference/lab.md", language="markdown")
     (tmp_path / "page.md").write_text(page)
-    assert main([str(tmp_path / "page.md")]) == 0
+    assert run_pyovn("lab", [str(tmp_path / "page.md")]) == 0
     assert "3 commands on 2 hosts, all as written" in capsys.readouterr().out
 
 

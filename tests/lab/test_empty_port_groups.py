@@ -37,7 +37,7 @@ def test_acl_applies_to_its_other_groups(match, other_group):
     trace = net.sh("node1", f"ovn-trace --minimal net '{PING}'")
     assert "output" not in trace.out and not trace.err
     (warning,) = (line for line in net.must("node1", "ovn-nbctl problems").splitlines() if line.startswith("ACL"))
-    assert "names @others, which" in warning and "upstream's ovn-controller ignores" in warning
+    assert "names @others, which" in warning and "upstream's ovn-" in warning
 
 
 def test_acl_that_needs_the_empty_group_matches_nothing_and_gets_no_warning():

@@ -11,7 +11,8 @@ import pytest
 from ovsdbapp.backend.ovs_idl import connection
 from ovsdbapp.schema.ovn_northbound.impl_idl import OvnNbApiIdlImpl
 
-from pyovn.lab.ping import Options
+from pyovn.lab.guest.echo import Ping
+from pyovn.lab.guest.packets import address
 from pyovn.lab.real.lab_relay import Relay
 from tests.waiting import PATIENCE_S, eventually
 
@@ -75,12 +76,12 @@ def test_background_ping_runs_as_simulated_time_passes(ovn):
     vm1 = ovn.vm("vm1", web)
     _ = ovn.vm("vm2", web)
     ovn.sync()
-    ping = vm1.guest.start_ping(Options("10.0.0.3"), ovn.world.now)
-    ovn.nodes[vm1.host].devices.wake("vm1")
+    ping = Ping(address("10.0.0.3"), count=4)
+    vm1.guest.begin_ping(ping)
     ovn.wait(1.5)
-    assert (ping.received(), ping.finished) == (2, None)
+    assert (ping.received, ping.finished) == (2, None)
     ovn.wait(2)
-    assert (ping.received(), ping.status()) == (4, 0)
+    assert ping.received == 4
 
 
 def test_lab_sockets_can_be_stopped_after_their_thread_has_ended(ovn):

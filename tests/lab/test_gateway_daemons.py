@@ -50,7 +50,7 @@ def test_port_stays_while_the_switch_has_not_reported_to_its_restarted_database(
     assert holders_during(net, delay_s) == {"node2"}
     assert not any(key.startswith("ovn-tunnels") for row in net.rows(sb.ChassisPrivate) for key in row.external_ids)
     replica.set_remotes(remotes)
-    gateway.switch_bell()
+    gateway.vswitchd.ring()
     assert holders_during(net, 4) == {"node2"}
     assert gateway.agent.switch.channel.epoch == session
 

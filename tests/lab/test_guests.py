@@ -133,4 +133,4 @@ def test_guest_receives_a_dhcpv4_option() -> None:
     net.nbctl("--wait=hv", "set", "DHCP_Options", row, 'options:wpad="\\"http://proxy/\\""')
     guest = net.vms["a"].guest
     guest.dhcp()
-    assert guest.dhcp.lease.options[252] == b"http://proxy/"
+    assert guest.stack.leases.v4.lease.options[252] == b"http://proxy/"

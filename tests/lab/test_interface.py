@@ -74,7 +74,7 @@ def test_outside_machine_can_be_connected_before_there_is_a_central_node():
     assert net.find("outside").device == "eth0"
 
 
-def test_argument_of_the_wrong_type_is_a_mistake_that_earlier_handlers_still_catch(ovn):
+def test_argument_of_the_wrong_type_is_a_mistake(ovn):
     before = ovn.nbctl("show"), ovn.shells(), ovn.bridge_mappings("node1")
     for call in (
         lambda: ovn.physical_network("p", router=3),
@@ -97,9 +97,8 @@ def test_argument_of_the_wrong_type_is_a_mistake_that_earlier_handlers_still_cat
         lambda: ovn.wait("1"),
         lambda: setattr(ovn, "time_of_day", "now"),
     ):
-        with pytest.raises(Mistake, match=r"^expected .*, not ") as caught:
+        with pytest.raises(Mistake, match=r"^expected .*, not "):
             call()
-        assert isinstance(caught.value, TypeError) and isinstance(caught.value, AttributeError)
     assert (ovn.nbctl("show"), ovn.shells(), ovn.bridge_mappings("node1")) == before
 
 

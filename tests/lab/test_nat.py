@@ -4,34 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.lab.guest import Guest
+from pyovn.lab.mistake import Failed
 from pyovn.lab.network import Network
-from tests.lab.provider import add_gateway_host, provider_network, settle
+from tests.lab.nat_networks import answers, bridged_network, device, serve
+from tests.lab.provider import provider_network, settle
 
 pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 FLOATING = "lr-nat-add r1 dnat_and_snat 192.0.2.22 10.0.0.2 p2 02:00:00:00:00:22"
-
-
-def device(net: Network, name: str) -> Guest:
-    """The network stack of a VM, or of the machine outside."""
-    return net.machines[name].guests["eth0"] if name == "out" else net.nodes[f"node{name[-1]}"].guests[name]
-
-
-def serve(net: Network, *names: str) -> None:
-    """Make each machine answer on TCP and UDP port 80 with its name. The UDP reply also has the client's address."""
-    for name in names:
-        guest = device(net, name)
-        guest.serve_tcp(80, lambda said, name=name: name.encode() if said else None)
-        guest.serve_udp(80, lambda datagram, name=name: f"{name} {datagram.source}".encode())
-
-
-def answers(net: Network, client: str, address: str, port: int = 80) -> tuple[str, str]:
-    """Send a TCP and a UDP request from `client`, and return both replies."""
-    guest = device(net, client)
-    socket = guest.tcp_connect(address, port, b"?", timeout=3)
-    datagram = guest.ask_udp(address, port, b"?", timeout=3)
-    return bytes(socket.received).decode(), datagram.payload.decode() if datagram else ""
 
 
 def forward(net: Network, vip: str, backend: str) -> None:
@@ -112,20 +92,6 @@ def test_fragmented_ipv6_reply_of_a_backend_gets_the_vip():
         assert reply and (str(reply.source), reply.port, reply.payload) == ("2001:db8:1::30", 2222, payload)
 
 
-def bridged_network() -> Network:
-    """A provider network with `redirect-type=bridged`: the VMs' logical switch is a VLAN, and packets reach the gateway
-    on a third host through the physical network.
-    """
-    net = provider_network()
-    add_gateway_host(net)
-    for number, node in enumerate(net.nodes, 1):
-        net.must(node, f"ovs-vsctl set open . external_ids:ovn-chassis-mac-mappings=prov:02:cc:00:00:00:0{number}")
-    net.must("node1", "ovn-nbctl lsp-add-localnet-port net vlan prov -- set Logical_Switch_Port vlan tag_request=11")
-    net.must("node1", "ovn-nbctl lrp-del-gateway-chassis r1-up node1 -- lrp-set-gateway-chassis r1-up node3")
-    net.must("node1", "ovn-nbctl lrp-set-redirect-type r1-up bridged")
-    return net
-
-
 @pytest.mark.parametrize(
     "second", [FLOATING, "lr-nat-add r1 dnat_and_snat 192.0.2.22 10.0.0.2"], ids=["distributed", "central"]
 )
@@ -185,3 +151,13 @@ def test_physical_network_follows_a_floating_ip_to_another_mac_address_at_once(o
         assert "3 received" in net.sh("out", f"ping -c 3 -i 0.3 -W 1 {outer}").out
         # Such a binding would outlive the rule, and hide the next owner of the address.
         assert outer not in net.must("node1", "ovn-sbctl --bare --columns=ip list MAC_Binding").split()
+
+
+def test_duplicates_of_an_snat_rule_are_judged_by_the_port_at_which_it_applies():
+    net = provider_network()
+    net.must("node1", "ovn-nbctl lrp-add r1 other 02:00:00:00:03:01 198.51.100.10/24")
+    net.must("node1", "ovn-nbctl lrp-set-gateway-chassis other node1")
+    for external in ("192.0.2.10", "198.51.100.10"):
+        net.must("node1", f"ovn-nbctl lr-nat-add r1 snat {external} 10.0.0.0/24")
+    with pytest.raises(Failed, match="already exists"):
+        net.must("node1", "ovn-nbctl --gateway-port=other lr-nat-add r1 snat 198.51.100.11 10.0.0.0/24")

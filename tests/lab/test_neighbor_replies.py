@@ -79,3 +79,14 @@ def test_router_does_not_claim_the_address_of_a_vm_that_nat_maps_to_itself(addre
     assert answering_hosts(net, outside, address) == ["node1"]
     if gateway == "port" and nobody == "0.0.0.0":
         assert answering_hosts(net, nobody, address) == ["node1"]
+
+
+def test_several_answers_for_a_new_neighbor_leave_the_last_and_cause_no_refusal():
+    net = provider_network()
+    outside = net.machines["out"].guests["eth0"]
+    for number in range(1, 6):
+        outside.send(request(f"02:00:00:00:07:0{number}", "192.0.2.77", "192.0.2.10"))
+    net.wait(2)
+    learned = net.must("node1", "ovn-sbctl --bare --columns=mac find MAC_Binding ip=192.0.2.77")
+    assert learned.strip() == "02:00:00:00:07:05"
+    assert "commit failed" not in net.must("node1", "cat /var/log/ovn/ovn-controller.log")

@@ -86,11 +86,15 @@ def test_every_installed_program_is_available_in_the_labs_shell(net):
             0,
             "subnt has no effect",
         ),
-        ("pyovn problems extra", 1, "pyovn problems: 'extra' is not understood"),
+        ("pyovn problems extra", 1, "pyovn problems: unexpected argument extra"),
         ("pyovn problems --nb=tcp:nobody:1", 1, "pyovn problems: tcp:nobody:1: database connection failed"),
         ("pyovn problems --help", 0, "usage: pyovn problems"),
         ("pyovn preview --all --if-exists lsp-del vm2 -- ls-add y && pyovn why vm1 vm2", 0, "lost for 2 pairs"),
-        (f"pyovn preview --nb={NB} --sb=tcp:nobody:1 --json lsp-del vm2", 0, "(OVN_SB_DB) is unreachable"),
+        (
+            f"pyovn preview --nb={NB} --sb=tcp:nobody:1 --json lsp-del vm2",
+            1,
+            "tcp:nobody:1: database connection failed",
+        ),
         (
             "echo must vm1 vm2 > gate; pyovn preview --check gate lsp-del vm2",
             1,

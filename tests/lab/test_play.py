@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from pyovn.lab.__main__ import main
-from pyovn.lab.page.encoding import decode
 from pyovn.programs.lab import pages as lab_pages
 
 PAGE = """\
@@ -222,22 +221,6 @@ def test_markdown_html_and_plain_text_pages_are_run(name, size, capsys):
     status = main(["-q", str(Path(__file__).with_name("pages") / name)])
     printed = capsys.readouterr().out
     assert status == 0 and size in printed and "all as written" in printed, printed
-
-
-@pytest.mark.parametrize(
-    ("text", "encodings"),
-    [
-        ("在所有节点上运行这个命令", "gbk utf-16-be"),
-        ("在每個節點上的命令", "big5"),
-        ("すべてのノードで実行します", "cp932 euc_jp"),
-        ("모든 노드에서 실행합니다", "cp949"),
-        ("на каждом узле установите", "cp1251 koi8_r"),
-        ("Führe „dies“ aus", "cp1252"),
-    ],
-)
-def test_undeclared_encodings_are_detected(text, encodings):
-    page = f"{text}\n# ovn-nbctl show\n"
-    assert {decode(page.encode(encoding)) for encoding in encodings.split()} == {page}
 
 
 @pytest.mark.parametrize(

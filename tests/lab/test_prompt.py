@@ -12,7 +12,7 @@ import pytest
 from pyovn.lab.prompt import Prompt
 from pyovn.lab.topology_file import SMALL, read, simulated
 from pyovn.packet import pcap
-from pyovn.programs.subcommands.lab import main
+from tests.commands.running import run_pyovn
 
 
 @pytest.fixture(scope="module")
@@ -103,11 +103,15 @@ def test_vm_names_resolve_only_in_client_commands(prompt):
 def test_files_can_be_exported_from_the_lab(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "a.toml").write_text("hosts = 1\n[switch.web]\nsubnet = '10.0.0.0/24'\nvms = ['a', 'b']\n[switch.bare]")
-    assert main(["a.toml", "-c", "ovn-nbctl ls-add one", "-c", "links a delay=7ms", "-c", "save b.yaml"]) == 0
-    assert main(["b.yaml", "-c", "node1 u=$(ovn-nbctl create logical_switch name=two)", "-c", "save c"]) == 0
+    assert (
+        run_pyovn("lab", ["a.toml", "-c", "ovn-nbctl ls-add one", "-c", "links a delay=7ms", "-c", "save b.yaml"]) == 0
+    )
+    assert (
+        run_pyovn("lab", ["b.yaml", "-c", "node1 u=$(ovn-nbctl create logical_switch name=two)", "-c", "save c"]) == 0
+    )
     capsys.readouterr()
     lines = ("ovn-nbctl --bare --columns=name list logical_switch", "tcpdump b", "a ping -c1 b", "copy b:/run/b.pcap")
-    assert main(["--json", "c.toml", *(f"-c{line}" for line in lines)]) == 0
+    assert run_pyovn("lab", ["--json", "c.toml", *(f"-c{line}" for line in lines)]) == 0
     switches, _, ping, _ = map(json.loads, capsys.readouterr().out.splitlines())
     assert sorted(switches["out"].split()) == ["bare", "one", "two", "web"] and "time=28.0 ms" in ping["out"]
     assert len(pcap.parse((tmp_path / "b.pcap").read_bytes())) >= 2
@@ -115,7 +119,7 @@ def test_files_can_be_exported_from_the_lab(tmp_path, monkeypatch, capsys):
 
 def test_empty_topology_file_gets_a_warning(tmp_path, capsys):
     (tmp_path / "a.toml").write_text("# nothing yet\n")
-    assert main([str(tmp_path / "a.toml"), "-c", "node1 true"]) == 0
+    assert run_pyovn("lab", [str(tmp_path / "a.toml"), "-c", "node1 true"]) == 0
     assert "a.toml is empty" in capsys.readouterr().err
 
 

@@ -9,53 +9,18 @@ import select
 import signal
 import socket
 import subprocess
-import sys
 import time
-from contextlib import contextmanager, suppress
-from pathlib import Path
 
 import pytest
 
 from pyovn.command_io.remote_prompt import RemotePrompt
 from pyovn.core.lab_files import PID_FILE, PROMPT_SOCKET
-from pyovn.programs.subcommands.lab import main
 from pyovn.runtime.io.unixsocket import connect_unix
+from tests.commands.running import run_pyovn
+from tests.lab.served import PYOVN, detached, is_running, lab
 from tests.waiting import PATIENCE_S, eventually
 
-PYOVN = Path(sys.executable).with_name("pyovn")
 TOPOLOGY = 'hosts = 2\n[switch.web]\nsubnet = "10.0.0.0/24"\nvms = ["a", "b"]\n'
-
-
-def lab(*words, cwd=None):
-    return subprocess.run(
-        [PYOVN, "lab", *words],
-        cwd=cwd,
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        timeout=2 * PATIENCE_S,
-    )
-
-
-def is_running(pid):
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
-    except OSError:
-        return False
-
-
-@contextmanager
-def detached(directory, *words):
-    """Start a lab in the background, and give its description."""
-    done = lab(f"--serve={directory}", "--detach", "--json", *words)
-    assert done.returncode == 0, done.stderr
-    described = json.loads(done.stdout.splitlines()[-1])
-    try:
-        yield described
-    finally:
-        if is_running(described["pid"]):
-            with suppress(ProcessLookupError):
-                os.kill(described["pid"], signal.SIGKILL)
 
 
 @pytest.fixture(scope="module")
@@ -218,7 +183,7 @@ def test_lab_that_fails_to_start_leaves_nothing(tmp_path, topology):
 def test_bad_command_line_gives_one_line(words, message, capsys, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "mine").touch()
-    assert main(words) == 2
+    assert run_pyovn("lab", words) == 2
     (line,) = capsys.readouterr().err.splitlines()
     assert message in line
     assert os.listdir(tmp_path) == ["mine"]
@@ -226,7 +191,7 @@ def test_bad_command_line_gives_one_line(words, message, capsys, tmp_path, monke
 
 def test_srcdir_has_schemas_and_programs_and_can_be_written_again(tmp_path, capsys):
     for _ in range(2):
-        assert main([f"--srcdir={tmp_path}"]) == 0
+        assert run_pyovn("lab", [f"--srcdir={tmp_path}"]) == 0
     assert f"export OVN_SRCDIR={tmp_path}\n" in capsys.readouterr().out
     assert json.loads((tmp_path / "ovn-nb.ovsschema").read_text())["name"] == "OVN_Northbound"
     for program in (

@@ -5,17 +5,9 @@ from __future__ import annotations
 import pytest
 
 from pyovn.lab import Network
-from pyovn.lab.unix.shell import Shell
 from pyovn.lab.unix.shell.parser import parse
 from pyovn.lab.unix.shell.tokens import Incomplete
-from pyovn.lab.unix.text.programs import text_tools
-
-
-def host_shell() -> Shell:
-    shell = Shell()
-    shell.programs |= text_tools(shell.files)
-    return shell
-
+from tests.lab.host_shell import host_shell
 
 PRINTED = [
     ('a=(x "y z"); a+=(w); i=1; echo ${a[i]} ${#a[@]}; for e in "${a[@]}"; do echo $e; done', "y z 3\nx\ny z\nw\n"),

@@ -6,7 +6,7 @@ import pytest
 
 from pyovn.lab.unix.shell.outcome import TooMuch
 from pyovn.lab.unix.text.regex import compile_regex
-from tests.lab.test_shell import host_shell
+from tests.lab.host_shell import host_shell
 
 ADDRESSES = """\
 2: enp9s0: <BROADCAST,MULTICAST,UP> mtu 1500

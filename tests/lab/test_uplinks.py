@@ -35,3 +35,19 @@ def test_redundant_uplink_causes_no_loop_and_takes_over_when_the_first_fails(pro
     net.must("n1", "ip link set eth1 down")
     net.wait(55)
     assert "3 packets transmitted, 3 received, 0%" in net.must("n1", "ping -c 3 10.0.0.2")
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_bond_avoids_a_member_that_had_no_carrier_when_it_was_opened(is_restarted):
+    net = Network()
+    net.node("n1", "192.168.0.1")
+    for number in (1, 2):
+        net.lan(f"cable{number}", ("n1", f"eth{number}"))
+    net.nodes["n1"].devices.find("eth1").link.up = False
+    net.must("n1", "ovs-vsctl add-br br0 -- add-bond br0 bond0 eth1 eth2 other_config:bond-primary=eth1")
+    if is_restarted:
+        net.stop("n1", "ovs-vswitchd")
+        net.start("n1", "ovs-vswitchd")
+    net.wait(2)
+    assert net.must("n1", "ovs-vsctl get Interface eth1 link_state admin_state").split() == ["down", "up"]
+    assert "member eth1: disabled" in net.must("n1", "ovs-appctl bond/show")

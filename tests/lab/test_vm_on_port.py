@@ -45,7 +45,7 @@ def test_vm_gets_its_address_and_classless_routes_by_dhcp(net):
     net.nbctl("lsp-set-dhcpv4-options", FIRST, dhcp)
     vm = net.vm("vm", port=FIRST)
     table = vm.sh("ip route").out
-    assert vm.guest.dhcp.lease and "169.254.169.254 via 10.0.0.2" in table
+    assert vm.guest.stack.leases.v4.lease and "169.254.169.254 via 10.0.0.2" in table
     assert "default via 10.0.0.3" in table and "via 10.0.0.1 " not in table
 
 

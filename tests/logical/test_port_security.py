@@ -68,7 +68,9 @@ SENDS = [
     (f"VRRPv3 {MAC} 10.0.0.5", f"{SENDER} && arp.op == 1 && arp.sha == 00:00:5e:00:01:07 && arp.spa == 10.0.0.5", True),
     (f"VRRPv3 {MAC} 00:00:5e:00:01:00/47 10.0.0.5", f"{ROUTER4} && ip4.src == 10.0.0.5", False),
     (f"VRRPv3 {MAC} fd00::5", "eth.src == 00:00:5e:00:02:07 && ip6.src == fe80::200:5eff:fe00:209", True),
-    (f"{MAC} 10.0.0.5 nonsense", "eth.src == 00:00:00:00:00:09", True),
+    (f"{MAC} 10.0.0.5 nonsense", "eth.src == 00:00:00:00:00:09", False),
+    (f"{MAC} nonsense 10.0.0.5", f"{SENDER} && ip4.src == 10.0.0.5", True),
+    (f"{MAC} nonsense", f"{SENDER} && ip4.src == 10.0.0.5", False),
 ]
 RECEIVER = f"eth.dst == {MAC}"
 RECEIVES = [

@@ -209,11 +209,15 @@ def common_flow(row: Row) -> Row | None:
         # Ignore upstream's unSNAT flow for a VIP without an L4 port. pyovn omits it, because it mistakes replies to the
         # SNAT address for new requests.
         return None
+    if row["actions"].startswith("commit_lb_aff("):
+        # Upstream drops the first packet of each new client.
+        return {**row, "actions": row["actions"].replace("next;", "/* drop */")}
     # Reduce the match to source 0.0.0.0, because upstream does not relay the DHCP requests of a client that rebinds.
     return {**row, "match": re.sub(r"ip4\.src == \{0\.0\.0\.0, \S+\}", "ip4.src == 0.0.0.0", row["match"])}
 
 
 OUR_FLOWS = {
+    ("ls_in_l2_lkup", 109): "frames with the MAC address of the health checks would bypass ACLs",
     ("lr_in_arp_request", 200): "the ovn-controller of 26.03.2 needs them to solicit IPv6 next hops",
     ("lr_in_gw_redirect", 210): "replies of a backend that also has a distributed NAT address",
     ("lr_out_post_undnat", 210): "the same",
@@ -231,7 +235,7 @@ _PLACES = (
     f'"{stage}".*"priority": {priority},'
     for stage, priority in (*OUR_FLOWS, ("lr_in_unsnat", 120), ("lr_in_ip_input", 91))
 )
-DELIBERATE = re.compile(f"Logical_Flow .*(DHCP_RELAY_REQ|{'|'.join(_PLACES)})")
+DELIBERATE = re.compile(f"Logical_Flow .*(DHCP_RELAY_REQ|commit_lb_aff|{'|'.join(_PLACES)})")
 """A regular expression for the flows that `common_flow` may change, and for the flows that may then be
 equal to them.
 """
@@ -247,6 +251,10 @@ AS_UPSTREAM: dict[str, Callable[..., Any]] = {
     "switch.snooping.floods_to_routers": lambda db, switch: True,
     # It ignores a whole VIP if one of its backends is invalid.
     "vips.is_usable": lambda vip: not vip.ignored,
+    # It copies the match of a faulty rule, and invalid port security, although hosts then ignore them.
+    "rule_matches.RuleMatch.applied_to": lambda self, flow: flow,
+    "rule_matches.RuleMatch.is_rewritten": False,
+    "southbound.ports.enforced": lambda security: security,
     # It does not announce IPv6 addresses of NAT rules.
     "southbound.nat_addresses.belongs": lambda db, rule, port: not rule.external.is_ipv6 and belongs(db, rule, port),
 }

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.northd.contents import COMMON_FLOWS, FLOWS
+from pyovn.northd.flow import TRACKED
 from pyovn.northd.pipeline import Stage
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import Table, replace
@@ -144,5 +145,5 @@ def test_changed_acl_recomputes_only_its_own_flows() -> None:
 def test_acl_ct_translation_marks_only_the_flows_of_acls_that_depend_on_conntrack_state() -> None:
     asked = NBGlobal("global", options={"acl_ct_translation": "true"})
     rows = [asked, *with_acls(TRACKS, acl("stops", "drop", priority=2), acl("passes", "pass", priority=3))]
-    tracked = {flow.hint for _, flow in engine(rows).items(FLOWS) if flow.tracked}
+    tracked = {flow.hint for _, flow in engine(rows).items(FLOWS) if flow.tags == TRACKED}
     assert tracked == {"tracks", "stops"}, "only ACLs that depend on the conntrack state"

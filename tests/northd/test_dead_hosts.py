@@ -8,9 +8,9 @@ from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Update, by_uuid
 from pyovn.ovsdb.row import values_of
 from pyovn.schemas import nb, sb
 from tests.northd.compiled import port, router, router_port, switch, towards
+from tests.northd.costs import cost, cost_of_news, growth
+from tests.northd.standby import catch_up
 from tests.northd.stores import Pair, restart_differences
-from tests.northd.test_proportional import cost, cost_of_news, growth
-from tests.northd.test_standby import catch_up
 
 HOSTS = ("gw1", "gw2", "gw3", "c1", "c2", "c3")
 C1_IS_DEAD = {"gw1": "c1", "gw2": "c1"}

@@ -10,8 +10,9 @@ from random import Random
 
 import pytest
 
-from pyovn.ovsdb.operation import Delete, Insert, Named, Update, by_uuid
+from pyovn.ovsdb.operation import Delete, Insert, Update, by_uuid
 from pyovn.schemas import nb, sb
+from tests.northd.claims import claim, started
 from tests.northd.random_rows import RandomRows
 from tests.northd.stores import Pair, restart_differences
 
@@ -28,32 +29,6 @@ TAKING_PART, LEARNED = 0.15, 0.1
 """The probabilities that a dynamic routing option changes, and that a chassis learns a route, after a transaction."""
 
 KINDS = ("connected", "connected-as-host", "static", "nat", "lb", "ip")
-
-
-def started() -> Pair:
-    """An ovn-northd whose southbound database has three chassis."""
-    pair = Pair()
-    pair.load([nb.NBGlobal("00000000-0000-4000-8000-00000000000a")])
-    for number in range(3):
-        encap = Insert(
-            sb.Encap, {"type": "geneve", "ip": f"192.0.2.{number}", "chassis_name": f"hv{number}"}, f"e{number}"
-        )
-        pair.commit_sb(
-            encap,
-            Insert(sb.Chassis, {"name": f"hv{number}", "hostname": f"hv{number}", "encaps": (Named(f"e{number}"),)}),
-        )
-    return pair
-
-
-def claim(pair: Pair, random: Random) -> None:
-    """Bind a random port to a random chassis, or release it."""
-    bindings = pair.southbound(sb.PortBinding)
-    chassis = pair.southbound(sb.Chassis)
-    if bindings:
-        owner = random.choice([None, *(row.uuid for row in chassis)])
-        pair.commit_sb(
-            Update(sb.PortBinding, by_uuid(random.choice(bindings).uuid), {"chassis": owner, "up": owner is not None})
-        )
 
 
 def take_part(pair: Pair, random: Random) -> None:

@@ -73,14 +73,38 @@ def test_key_of_a_port_that_was_deleted_while_no_northd_ran_is_not_reused():
     assert add(pair, "b") == 2
 
 
-@pytest.mark.parametrize(
-    ("config", "expected"), [({}, {"sw": 2, "a": 1}), ({"requested-tnl-key": "7"}, {"sw": 7, "a": 2})]
-)
-def test_new_northd_fills_a_lost_southbound_database_with_unused_keys(config, expected):
+@pytest.mark.parametrize(("config", "key"), [({}, 1), ({"requested-tnl-key": "7"}, 7)])
+def test_new_northd_fills_a_lost_southbound_database_with_the_old_datapath_keys_and_unused_port_keys(config, key):
     pair = with_host(other_config=config)
     empty_southbound(pair)
     restart(pair)
-    assert keys(pair) == expected
+    assert keys(pair) == {"sw": key, "a": 2}
+
+
+def test_no_key_goes_to_another_network_when_the_refill_passes_the_end_of_the_cycle():
+    pair = with_host()
+    for name in ("x", "y", "z"):
+        add_switch(pair, name)
+    pair.commit_nb(Insert(nb.LogicalRouter, {"name": "r"}))
+    before = keys(pair)
+    pair.locks.forget(pair.northd.sb)
+    pair.nb.transact([Update(nb.NBGlobal, [], {"external_ids": {LAST: "4094"}})])
+    pair.nb.transact([Insert(nb.LogicalSwitch, {"name": f"new{number}"}) for number in range(3)])
+    empty_southbound(pair)
+    restart(pair)
+    assert keys(pair).items() >= (before | {"a": 2}).items()
+    assert len({row.tunnel_key for row in pair.southbound(sb.DatapathBinding)}) == 8
+
+
+def test_copy_of_a_switch_does_not_take_its_key_and_a_disabled_router_forgets_its_own():
+    pair = with_host()
+    (original,) = pair.northbound(nb.LogicalSwitch)
+    pair.commit_nb(Insert(nb.LogicalSwitch, {"name": "copy", "external_ids": original.external_ids}))
+    pair.commit_nb(Insert(nb.LogicalRouter, {"name": "r"}))
+    stored = {row.name: row.external_ids["ovn-tunnel-key"] for row in pair.northbound(nb.LogicalSwitch)}
+    assert stored == {"sw": "1", "copy": "2"}
+    pair.commit_nb(Update(nb.LogicalRouter, [], {"enabled": False}))
+    assert "ovn-tunnel-key" not in pair.northbound(nb.LogicalRouter)[0].external_ids
 
 
 def test_running_northd_fills_a_lost_southbound_database_with_the_same_keys():
@@ -177,7 +201,7 @@ def test_position_that_a_client_overwrites_is_stored_again():
     pair = with_host()
     add(pair, "b")
     pair.commit_nb(Update(nb.LogicalSwitch, by_uuid("sw"), {"external_ids": {"owner": "cms"}}))
-    assert pair.northbound(nb.LogicalSwitch)[0].external_ids == {LAST: "2", "owner": "cms"}
+    assert pair.northbound(nb.LogicalSwitch)[0].external_ids == {LAST: "2", "ovn-tunnel-key": "1", "owner": "cms"}
 
 
 @pytest.mark.parametrize("text", ["", "x", "-1", "/", "9" * 30, "1/" + "9" * 30])

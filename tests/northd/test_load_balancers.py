@@ -137,7 +137,7 @@ def test_affinity_timeout_adds_the_flows_that_check_and_learn_affinity() -> None
     match = (
         "reg9[6] == 0 && ct.new && ip4 && reg4 == 10.0.0.10 && reg2[0..15] == 80 && ip4.dst == 10.0.0.2 && tcp.dst == 1"
     )
-    learn = 'commit_lb_aff(vip = "10.0.0.10:80", backend = "10.0.0.2:1", proto = tcp, timeout = 60); /* drop */'
+    learn = 'commit_lb_aff(vip = "10.0.0.10:80", backend = "10.0.0.2:1", proto = tcp, timeout = 60); next;'
     check_among(rows, Stage.LS_IN_LB_AFF_LEARN, f"100 {match} -> {learn}")
 
 

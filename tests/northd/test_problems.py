@@ -42,7 +42,7 @@ LEASE = {"server_id": "10.0.0.1", "server_mac": "00:00:00:00:00:01", "lease_time
         (
             switch(port("vm", port_security=(f"{MAC} 10.0.0.2 10.0.0.300",))),
             "vm",
-            "the entry is ignored, so port security is off",
+            "the entry allows only",
         ),
         (
             switch(port("vm", f"{MAC} 10.0.0.2", port_security=(f"{MAC} 10.0.0.3,10.0.0.4",))),

@@ -9,8 +9,8 @@ from itertools import pairwise
 import pytest
 
 from pyovn.lab.network import Network
+from tests.lab.nat_networks import answers, bridged_network, serve
 from tests.lab.provider import settle
-from tests.lab.test_nat import answers, bridged_network, serve
 
 pytestmark = pytest.mark.long
 

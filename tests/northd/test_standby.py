@@ -15,19 +15,14 @@ from pyovn.northd.southbound.reconcile import uuid_of_text
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Update, by_uuid
 from pyovn.schemas import nb, sb
+from tests.northd.claims import claim, started
 from tests.northd.differential import dump_of
 from tests.northd.random_rows import RandomRows
+from tests.northd.standby import catch_up
 from tests.northd.stores import restart_differences
-from tests.northd.test_incremental import claim, started
 from tests.ovsdb.wires import Wire, empty_database, new_server
 
 SEEDS = range(int(os.environ.get("PYOVN_SEEDS", "4")))
-
-
-def catch_up(standby):
-    standby.tick(0.0)
-    while standby.due() <= 0.0:
-        standby.tick(0.0)
 
 
 def add_tenant(pair, number):
@@ -94,7 +89,7 @@ def test_takeover_neither_compiles_nor_writes():
     assert standby.has_compiled
     assert not standby.transactions
     assert (dump_of(pair.sb_database), dump_of(pair.nb_database)) == before
-    assert set(runs) <= {"last_port_key", "troubles", "max_port_key"}
+    assert set(runs) <= {"tunnel_keys", "troubles", "max_port_key"}
 
 
 def test_takeover_compares_only_the_rows_that_differ(monkeypatch):

@@ -5,8 +5,8 @@ from unittest.mock import patch
 
 import pytest
 
-from pyovn.programs.subcommands import why
-from tests.diagnostics.test_catalogue import faults
+from tests.commands.running import run_pyovn
+from tests.diagnostics.faulty_labs import faults
 from tests.diagnostics.why.small_network import in_lab
 from tests.older.lab import NORTHD, older_lab
 from tests.older.record import FLOWS
@@ -53,7 +53,7 @@ def test_first_packet_to_an_unresolved_next_hop_arrives_once(tmp_path, is_explic
 @pytest.mark.parametrize("option", [(), ("--pipeline",)])
 @pytest.mark.parametrize("target", ["10.96.0.1", "10.96.0.2", "internet"])
 def test_why_says_yes_to_the_traffic_that_works(option, target, capsys):
-    status = why.main([f"--nb={FLOWS}", *option, "vm1", target, "tcp/80"])
+    status = run_pyovn("why", [f"--nb={FLOWS}", *option, "vm1", target, "tcp/80"])
     assert status == 0, capsys.readouterr()
 
 

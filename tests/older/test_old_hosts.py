@@ -9,7 +9,7 @@ from pyovn.catalogue.releases import ControllerAge, controller_age
 from pyovn.daemons.upgrade_guard import RETURN_S
 from pyovn.schemas import sb
 from tests.controller.host import Host
-from tests.diagnostics.test_catalogue import faults, problems
+from tests.diagnostics.faulty_labs import faults, problems
 from tests.lab.copies import copy_of
 from tests.older.lab import CHASSIS_CONFIGS, NORTHD, older_lab, register
 

@@ -8,7 +8,7 @@ import pytest
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.replacement import central_checks
 from pyovn.schemas import sb
-from tests.diagnostics.test_catalogue import faults
+from tests.diagnostics.faulty_labs import faults
 from tests.diagnostics.why.small_network import in_lab
 from tests.older.lab import CHASSIS_CONFIGS, NORTHD, register
 

@@ -11,7 +11,7 @@ import pytest
 
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message_codec import decode, encode
-from tests.openflow.test_message_codec import CASES
+from tests.openflow.sample_messages import CASES
 
 LENGTHS = (0, 1, 7, 8, 0x7FFF, 0xFFFF)
 BYTES = (0, 1, 2, 3, 4, 8, 0x10, 0x7F, 0x80, 0xFE, 0xFF)

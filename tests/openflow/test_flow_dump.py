@@ -16,8 +16,8 @@ from pyovn.openflow.messages.flow_stats import format_flow_stats
 from pyovn.openflow.ports import TABLE_NAMES
 from pyovn.openflow.text.flow_dump import FlowPrinter
 from pyovn.packet.address import format_ipv6
+from tests.openflow.sample_messages import FLOW
 from tests.openflow.samples import ACTIONS, RECORDED, matches
-from tests.openflow.test_message_codec import FLOW
 
 NAMES = {1: "eth0", 2: "x-y", TABLE_NAMES + 1: "acl"}
 

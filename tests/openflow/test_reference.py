@@ -14,7 +14,7 @@ from pyovn.openflow.messages import connection_records
 from pyovn.openflow.text.match_text import format_flow
 from pyovn.openflow.text.message_text import format_bytes
 from pyovn.packet.flow import parse_flow
-from tests.openflow.test_message_codec import CASES
+from tests.openflow.sample_messages import CASES
 from tests.ovsdb.reference import IS_REFERENCE, program
 from tests.packet.frames import FRAMES
 from tests.waiting import PATIENCE_S

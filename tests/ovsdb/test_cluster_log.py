@@ -6,25 +6,7 @@ import pytest
 
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.storage.cluster_log import ClusterLog, contradictions
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, encode
-
-SCHEMA = {"name": "db", "tables": {"T": {"columns": {"name": {"type": "string"}}}}}
-
-
-def file_of(server, *records, **header):
-    start = {
-        "server_id": server,
-        "name": "db",
-        "cluster_id": "cccc",
-        "prev_term": 1,
-        "prev_index": 1,
-        "prev_data": [SCHEMA, {}],
-    }
-    return b"".join(encode(record, CLUSTER_MAGIC) for record in (start | header, *records))
-
-
-def entry(term, index, eid="e"):
-    return {"term": term, "index": index, "eid": eid, "data": [None, {}]}
+from tests.ovsdb.raft_logs import entry, file_of
 
 
 @pytest.mark.parametrize(

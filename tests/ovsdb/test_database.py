@@ -15,6 +15,7 @@ from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Assert, Comment, Commit, Delete, Insert, Named, Update, Wait, by_uuid
 from pyovn.ovsdb.protocol.wire import transact_json
 from tests.ovsdb.sample import House, Room, check_integrity, contents, run, sample_database
+from tests.ovsdb.strategies import operations
 
 
 def test_failed_transaction_changes_nothing_and_returns_null_for_the_remaining_operations() -> None:
@@ -148,52 +149,6 @@ def test_named_uuid_may_be_used_before_its_row_is_inserted() -> None:
 
 
 # Random transactions: integrity always holds, and a failed transaction changes nothing.
-
-NAMES = st.sampled_from(["a", "b", "c"])
-
-
-def sets(atoms: st.SearchStrategy[Any], most: int) -> st.SearchStrategy[Any]:
-    """A strategy for JSON sets of at most `most` atoms."""
-    return st.lists(atoms, max_size=most, unique_by=str).map(lambda held: ["set", held])
-
-
-def row_strategies(ref: st.SearchStrategy[Any]) -> dict[str, dict[str, st.SearchStrategy[Any]]]:
-    """A strategy for each column's value, keyed by table and column. `ref` generates the references."""
-    by_floor = st.dictionaries(st.integers(0, 2), ref, max_size=2)
-    return {
-        "House": {
-            "name": NAMES,
-            "rooms": sets(ref, 3),
-            "best": sets(ref, 1),
-            "friends": sets(ref, 3),
-            "by_floor": by_floor.map(lambda held: ["map", [list(pair) for pair in held.items()]]),
-        },
-        "Room": {"next": sets(ref, 1), "ports": st.just(["set", [1, 2]])},
-        "Guest": {"first": NAMES, "last": NAMES, "host": sets(ref, 1), "must": ref},
-    }
-
-
-@st.composite
-def operations(draw: st.DrawFn) -> dict[str, Any]:
-    """A strategy for operations on the sample schema.
-
-    References may be to existing rows, missing rows or rows of the same transaction.
-    """
-    uuid = st.integers(1, 30).map(lambda number: ["uuid", f"00000000-0000-0000-0000-{number:012x}"])
-    ref = uuid | NAMES.map(lambda name: ["named-uuid", name])
-    refs = sets(ref, 3)
-    table = draw(st.sampled_from(["House", "Room", "Guest"]))
-    row = draw(st.fixed_dictionaries({}, optional=row_strategies(ref)[table]))
-    where = draw(st.sampled_from([[], [["_uuid", "==", draw(uuid)]], [["_uuid", "!=", draw(uuid)]]]))
-    kind = draw(st.sampled_from(["insert", "insert", "insert", "update", "delete", "mutate"]))
-    if kind == "insert":
-        return {"op": "insert", "table": table, "row": row, "uuid-name": draw(NAMES)}
-    if kind == "update":
-        return {"op": "update", "table": table, "where": where, "row": row}
-    if kind == "delete":
-        return {"op": "delete", "table": table, "where": where}
-    mutator = draw(st.sampled_from(["insert", "delete"]))
-    return {"op": "mutate", "table": "House", "where": where, "mutations": [["rooms", mutator, draw(refs)]]}
 
 
 @settings(deadline=None, max_examples=150)

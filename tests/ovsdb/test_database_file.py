@@ -18,7 +18,7 @@ from pyovn.ovsdb.storage.database_file import World, converted, create_file, loa
 from pyovn.ovsdb.storage.log import encode
 from tests.ovsdb.memory_storage import MemoryStorage
 from tests.ovsdb.sample import TABLES, contents, counting_uuids, run, sample_schema
-from tests.ovsdb.test_database import operations
+from tests.ovsdb.strategies import operations
 
 HOUSE = {
     "op": "insert",

@@ -12,8 +12,8 @@ from pyovn.ovsdb.protocol.jsonrpc import Framer, Request, encode
 from pyovn.ovsdb.serving import rights
 from pyovn.ovsdb.serving.rbac import ANYBODY, Actor
 from pyovn.schemas import nb
-from tests.ovsdb.test_rbac import OWN, colours
-from tests.ovsdb.test_replica import commit, switch_with_port
+from tests.ovsdb.roles import OWN, colours
+from tests.ovsdb.switch_rows import commit, switch_with_port
 from tests.ovsdb.wires import Client, Wire, deliver, empty_database, new_server
 
 

@@ -130,12 +130,13 @@ def opened(storage: MemoryStorage) -> Log:
     return Log(storage.open("f"), "f", len(DATA))
 
 
-def test_log_is_synced_only_when_a_durable_record_is_appended() -> None:
+def test_log_is_synced_only_on_request() -> None:
     storage = MemoryStorage()
     log = opened(storage)
-    log.append({"x": 1}, durable=False)
+    log.append({"x": 1})
     assert storage.synced["f"] == 0
-    log.append({"x": 2}, durable=True)
+    log.append({"x": 2})
+    log.sync()
     assert decode(bytes(storage.files["f"]), "f").records == [*RECORDS, {"x": 1}, {"x": 2}]
     assert storage.synced["f"] == len(storage.files["f"]) == log.end
 
@@ -146,10 +147,10 @@ def test_a_write_that_fails_leaves_the_file_as_it_was(kept: int) -> None:
     log = opened(storage)
     storage.fail_append = (kept, OSError(errno.ENOSPC, "No space left on device"))
     with pytest.raises(OvsdbError, match=r"I/O error: f: write failed \(No space left on device\)"):
-        log.append({"x": 1}, durable=True)
+        log.append({"x": 1})
     storage.fail_append = None
     assert storage.files["f"] == DATA
-    log.append({"x": 2}, durable=True)
+    log.append({"x": 2})
     assert decode(bytes(storage.files["f"]), "f").records == [*RECORDS, {"x": 2}]
 
 
@@ -159,12 +160,12 @@ def test_failed_truncation_is_repeated_before_the_next_record() -> None:
     storage.fail_append = (7, OSError(errno.ENOSPC, "No space left on device"))
     storage.fail_truncate = OSError(errno.EIO, "Input/output error")
     with pytest.raises(OvsdbError):
-        log.append({"x": 1}, durable=True)
+        log.append({"x": 1})
     assert len(storage.files["f"]) == len(DATA) + 7
     with pytest.raises(OvsdbError):
-        log.append({"x": 2}, durable=True)
+        log.append({"x": 2})
     storage.fail_append = storage.fail_truncate = None
-    log.append({"x": 3}, durable=True)
+    log.append({"x": 3})
     assert decode(bytes(storage.files["f"]), "f").records == [*RECORDS, {"x": 3}]
 
 
@@ -173,10 +174,10 @@ def test_all_writes_are_refused_after_a_failed_fsync() -> None:
     log = opened(storage)
     storage.fail_sync = OSError(errno.EIO, "Input/output error")
     with pytest.raises(OvsdbError, match="fsync failed"):
-        log.append({"x": 1}, durable=True)
+        log.sync()
     storage.fail_sync = None
     with pytest.raises(OvsdbError, match="an earlier write may be lost"):
-        log.append({"x": 2}, durable=True)
+        log.append({"x": 2})
 
 
 @pytest.mark.long

@@ -13,7 +13,7 @@ from pyovn.ovsdb.protocol.reconnect import PROBE_INTERVAL_S, Action, Reconnect
 from pyovn.ovsdb.serving import download
 from pyovn.ovsdb.serving.download import BATCH_ROWS
 from pyovn.ovsdb.serving.scheduler import SHARE_NS
-from tests.ovsdb.test_crowd import NB, PROBE, common_rows, crowd, insert, iterations, monitor
+from tests.ovsdb.crowd import NB, PROBE, common_rows, crowd, insert, iterations, monitor
 from tests.ovsdb.wires import Client
 
 ITERATION_S = 0.5

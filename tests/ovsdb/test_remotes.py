@@ -34,6 +34,22 @@ def test_connection_rows_become_remotes_with_their_options() -> None:
     }
 
 
+@pytest.mark.parametrize(("role", "opened"), [("ovn-controller", {"pssl:1"}), ("", {"pssl:1", "pssl:2"})])
+def test_relay_opens_no_listener_without_a_role_if_its_source_restricts_hosts(role: str, opened: set[str]) -> None:
+    database = empty_database(sb)
+    database.transact(
+        [
+            Insert(sb.Connection, {"target": "pssl:1", "role": role}, uuid_name="a"),
+            Insert(sb.Connection, {"target": "pssl:2"}, uuid_name="b"),
+            Insert(sb.SBGlobal, {"connections": (Named("a"), Named("b"))}),
+        ]
+    )
+    databases = {"OVN_Southbound": database}
+    specs = dict.fromkeys(["punix:x", SPEC], PLAIN)
+    assert wanted_remotes(specs, databases, relayed=databases).keys() == {"punix:x", *opened}
+    assert wanted_remotes(specs, databases).keys() == {"punix:x", "pssl:1", "pssl:2"}
+
+
 REFUSED = [
     ("db:OVN_Northbound", '"db:OVN_Northbound": invalid syntax'),
     ("db:x,a,b", '"db:x,a,b": no database named x'),

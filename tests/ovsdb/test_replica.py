@@ -18,14 +18,12 @@ from pyovn.diagnostics.tools.doctor.node import RECENT_S
 from pyovn.ovsdb.client.copy import Copy, Interest
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.engine.database import Database
-from pyovn.ovsdb.operation import EVERY, Condition, Delete, Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
+from pyovn.ovsdb.operation import EVERY, Condition, Delete, Insert, Mutate, Mutation, Update, by_uuid
 from pyovn.ovsdb.protocol.reconnect import MAX_BACKOFF_S
 from pyovn.ovsdb.row import Table, values_of
 from pyovn.schemas import nb, sb
+from tests.ovsdb.switch_rows import PORT, SWITCH, commit, switch_with_port
 from tests.ovsdb.wires import Wire, empty_database, new_server
-
-SWITCH = nb.LogicalSwitch
-PORT = nb.LogicalSwitchPort
 
 
 def pair(database: Database, *, remembers: bool = False, **how: Any) -> Wire:
@@ -33,18 +31,6 @@ def pair(database: Database, *, remembers: bool = False, **how: Any) -> Wire:
     wire = Wire(Replica(nb, ["unix:a"], **how), {"unix:a": new_server(database, remembers=remembers)})
     wire.run()
     return wire
-
-
-def commit(database: Database, *operations: Operation) -> None:
-    outcome = database.transact(list(operations))
-    assert outcome is not None and outcome.error is None, outcome
-
-
-def switch_with_port(name: str) -> list[Operation]:
-    return [
-        Insert(PORT, {"name": f"{name}-1", "addresses": ("unknown",), "options": {"a": "1", "b": "2"}}, uuid_name="p"),
-        Insert(SWITCH, {"name": name, "ports": (Named("p"),)}),
-    ]
 
 
 def same(replica: Replica, database: Database) -> bool:

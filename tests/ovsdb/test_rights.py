@@ -9,8 +9,8 @@ import pytest
 from pyovn.ovsdb.protocol.jsonrpc import Reply, Request
 from pyovn.ovsdb.serving.rbac import Actor
 from pyovn.schemas import sb
+from tests.ovsdb.roles import BOTH, BY_KEY, CASES, MINE, OWN, colours, delete, insert, update
 from tests.ovsdb.sample import run
-from tests.ovsdb.test_rbac import BOTH, BY_KEY, CASES, MINE, OWN, colours, delete, insert, update
 from tests.ovsdb.wires import Client, deliver, empty_database, new_server
 
 NB = "OVN_Northbound"

@@ -4,7 +4,7 @@ from pyovn.core.machine import Close, Closed, Open, Opened, Reading
 from pyovn.ovsdb.operation import Insert
 from pyovn.ovsdb.serving.source import GRACE_S, Relay
 from pyovn.schemas import nb
-from tests.ovsdb.test_crowd import iterations, slow_down
+from tests.ovsdb.crowd import iterations, slow_down
 from tests.ovsdb.wires import Client, Wire, deliver, empty_database, new_server
 
 NB = "OVN_Northbound"
@@ -74,7 +74,7 @@ def seconds_until_close(relay, start):
 def test_relay_leaves_a_silent_source_after_ten_seconds():
     wire, _ = relay_with_client("unix:a", "unix:b")
     relay = wire.replica
-    assert seconds_until_close(relay, relay.replica.reconnect.heard) == 10
+    assert seconds_until_close(relay, relay.replica.reconnect.active_at) == 10
     relay.tick(relay.due())
     assert relay.take() == [Open("unix:b")]
 

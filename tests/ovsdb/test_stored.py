@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from pyovn.schemas.__main__ import FILES, write
-from tests.vswitch.test_daemon import our
+from tests.vswitch.namespace_hosts import our
 
 DATA = Path(__file__).parent / "data"
 

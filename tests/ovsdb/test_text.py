@@ -10,7 +10,7 @@ from hypothesis import given
 from pyovn.ovsdb.data.schema import BaseType, Type
 from pyovn.ovsdb.data.text import format_text, next_token, parse_text
 from pyovn.ovsdb.errors import OvsdbError
-from tests.ovsdb.test_value import typed_values
+from tests.ovsdb.strategies import typed_values
 
 STRING = Type(BaseType("string"))
 STRINGS = Type(BaseType("string"), min=0, max=None)

@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 from hypothesis import given
-from hypothesis import strategies as st
 
 from pyovn.ovsdb.data.schema import BaseType, Type, describe
 from pyovn.ovsdb.data.value import atoms_of, from_json, settler, sharing, to_json
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Named
 from tests.growth.sizes import deep_size
+from tests.ovsdb.strategies import typed_values
 
 ONE = Type(BaseType("integer"))
 MAYBE = Type(BaseType("integer"), min=0)
@@ -134,31 +134,6 @@ def test_types_are_described_in_english(type_: Type, words: str) -> None:
 )
 def test_atoms_of_lists_the_elements_of_a_set_and_the_keys_of_a_map(type_: Type, value: Any, atoms: list[Any]) -> None:
     assert list(atoms_of(type_, value)) == atoms
-
-
-KIND_ATOMS = {
-    "integer": st.integers(-(2**63), 2**63 - 1),
-    "real": st.floats(allow_nan=False, allow_infinity=False),
-    "boolean": st.booleans(),
-    "string": st.text(alphabet='ab01-_."\\ ,={}[]\n\tné𝄞', max_size=6),
-    "uuid": st.uuids().map(str),
-}
-
-
-@st.composite
-def typed_values(draw: st.DrawFn) -> tuple[Type, Any]:
-    """A strategy for a random column type with a value of that type."""
-    key = draw(st.sampled_from(sorted(KIND_ATOMS)))
-    shape = draw(st.sampled_from(["one", "maybe", "set", "map"]))
-    if shape == "one":
-        return Type(BaseType(key)), draw(KIND_ATOMS[key])
-    if shape == "maybe":
-        return Type(BaseType(key), min=0), draw(st.none() | KIND_ATOMS[key])
-    if shape == "set":
-        return Type(BaseType(key), min=0, max=None), tuple(sorted(draw(st.sets(KIND_ATOMS[key], max_size=4))))
-    value = draw(st.sampled_from(sorted(KIND_ATOMS)))
-    pairs = draw(st.dictionaries(KIND_ATOMS[key], KIND_ATOMS[value], max_size=4))
-    return Type(BaseType(key), BaseType(value), 0, None), dict(sorted(pairs.items()))
 
 
 @given(typed_values())

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from pyovn.packet import arp, dhcp4, ethernet, icmp4, ipv4, udp
+from pyovn.packet.address import format_mac
 from pyovn.packet.malformed import Malformed
 
 ECHO = bytes.fromhex("0800f7fe00000001")
@@ -69,7 +70,7 @@ def test_truncated_header_raises_malformed_or_parses_to_a_different_value(
 
 
 def test_mac_addresses_round_trip_through_text() -> None:
-    assert ethernet.mac_text(ethernet.mac_from_text("2:AC:10:ff:00:1")) == "02:ac:10:ff:00:01"
+    assert format_mac(ethernet.mac_from_text("2:AC:10:ff:00:1")) == "02:ac:10:ff:00:01"
     for wrong in ("", "02:ac:10:ff:00", "02:ac:10:ff:00:zz", "02ac10ff0001"):
         with pytest.raises(ValueError, match=r".*"):
             ethernet.mac_from_text(wrong)

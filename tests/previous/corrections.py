@@ -16,11 +16,11 @@ class Correction(NamedTuple):
 
 CORRECTIONS = (
     Correction(
-        release="26.3.9",
-        command="pyovn doctor --nb=nb.db --sb=sb.db",
-        old_status=2,
-        new_status=0,
-        reason="That release asked a file for its sessions, and then skipped three checks.",
-        changelog="`pyovn doctor` reads files again",
+        "26.3.12",
+        """ovn-nbctl acl-add db to-lport 900 'outport == "db1" && tcp.dts""",
+        old_status=0,
+        new_status=1,
+        reason="the rule would drop all TCP to that port",
+        changelog="a dropping or rejecting rule whose match does not parse",
     ),
 )

@@ -8,7 +8,7 @@ import tomllib
 import pytest
 
 from tests.previous.documented import old_blocks
-from tests.previous.hosts import NEW, OLD, is_before
+from tests.previous.hosts import NEW, OLD
 
 DATABASES = "ovn/ovnnb_db.db", "ovn/ovnsb_db.db", "ovn/ovn_ic_nb_db.db", "ovn/ovn_ic_sb_db.db", "openvswitch/conf.db"
 
@@ -124,9 +124,7 @@ def test_check_file_keeps_the_result_of_each_line(host):
 def test_saved_topology_builds_the_same_network(host, language):
     example = next(block["code"] for block in old_blocks([language], ["docs/reference"]) if "hosts" in block["code"])
     (host.home / f"example.{language}").write_text(example)
-    saved = [f"saved.{language}"]
-    if not is_before("26.3.10"):
-        saved.append(f"{language}.lab")
+    saved = [f"saved.{language}", f"{language}.lab"]
     host.must(f"pyovn lab example.{language} " + " ".join(f"-c 'save {name}'" for name in saved))
 
     for name in saved:
@@ -151,7 +149,6 @@ switches = ["web"]
 """
 
 
-@pytest.mark.skipif("is_before('26.3.10')", reason="that release saved no labs")
 @pytest.mark.parametrize("node", ["node1", "node2"])
 @pytest.mark.parametrize("daemon", ["", "ovs-vswitchd", "ovn-controller", "ovsdb-server"])
 def test_lab_saved_during_a_fault_has_the_same_addresses_and_routes_after_the_repair(host, node, daemon):

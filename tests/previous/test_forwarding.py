@@ -21,12 +21,15 @@ NETWORKS = {
 SOURCE_LINE = "source"
 """The key that names the file and line of ovn-northd that has made a flow."""
 ANNOUNCED_KEYS = {
-    "26.3.11": {
-        "Chassis": {"other_config": ["has-canary", "ovn-trim-wmark-perc-lflow-cache"]},
-        "Chassis_Private": {"external_ids": ["ovn-facts"]},
-    }
+    "26.3.12": {"Chassis_Private": {"external_ids": ["ovn-remedies", "ovn-blanks"]}},
 }
 """For a previous release, the keys of a chassis that the next one adds or removes."""
+ANNOUNCED_FLOWS = {
+    "26.3.12": re.compile(
+        r"priority=109,.*(dl_src|dl_dst)=.* actions=drop|priority=109,.*ls_in_l2_lkup|ls_in_l2_lkup.*priority=109,"
+    ),
+}
+"""For a previous release, the flows that the next one adds: the drop of the health checks' MAC address."""
 UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
@@ -50,9 +53,16 @@ def state_of(host, network):
     southbound, *tables = outputs(host, network, starts + dumps)[len(starts) :]
 
     flows = Counter()
-    for command, table in zip(dumps[1:], tables):
-        flows.update(f"{command.split()[0]} {line}" for line in re.sub(r"cookie=\w+, ", "", table).splitlines())
+    for command, flow_dump, group_dump in zip(dumps[1::2], tables[::2], tables[1::2], strict=True):
+        flows.update(f"{command.split()[0]} {line}" for line in lines_of(flow_dump, group_dump))
     return rows_in(southbound), flows
+
+
+def lines_of(flow_dump, group_dump):
+    """The flows and groups of a host. A group's contents stand for its number, which depends on the order of rows."""
+    groups = dict(re.findall(r"group_id=(\d+),(.*)", group_dump))
+    flows = re.sub(r"group:(\d+)", lambda number: f"group({groups[number[1]]})", flow_dump)
+    return [*re.sub(r"cookie=\w+, ", "", flows).splitlines(), *groups.values()]
 
 
 def rows_in(dump):
@@ -80,13 +90,18 @@ def rows_in(dump):
     return Counter(f"{table}: {text_of(row, depth=1)}" for table, row in rows.values())
 
 
+def unannounced(added):
+    announced = ANNOUNCED_FLOWS.get(old_version())
+    return [line for line in added if not (announced and announced.search(line))]
+
+
 @pytest.mark.parametrize("network", NETWORKS)
 def test_rows_and_flows_are_the_same(make_host, network):
     old_rows, old_flows = state_of(make_host(OLD), NETWORKS[network])
     new_rows, new_flows = state_of(make_host(NEW), NETWORKS[network])
     assert min(len(old_rows), len(old_flows)) > 100
-    assert (list(old_rows - new_rows), list(new_rows - old_rows)) == ([], [])
-    assert (list(old_flows - new_flows), list(new_flows - old_flows)) == ([], [])
+    assert (list(old_rows - new_rows), unannounced(new_rows - old_rows)) == ([], [])
+    assert (list(old_flows - new_flows), unannounced(new_flows - old_flows)) == ([], [])
 
 
 def test_changelog_names_the_changed_keys():

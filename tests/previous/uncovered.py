@@ -20,6 +20,9 @@ PROGRAMS = {
 NAMES = {
     r"pyovn check (must|never)|pyovn why shop": "the help lists it like a command, but it is an example of input",
     r"pyovn lab --(real|yes)": "it starts the daemons of several hosts",
+    r"pyovn \w+ --(nb|sb|sample|no-leader-only|timeout|private-key|certificate|ca-cert|ssl-[\w-]+)": (
+        "all commands share one parser for it, which tests/commands/test_sources.py tests"
+    ),
     r".* --(bootstrap-ca-cert|peer-ca-cert|ssl-ciphersuites)": "it needs a server with TLS",
     r"ovsdb-client --(rotate|syslog-target|record|replay)": "it only affects logs and recordings",
     r"ovsdb-client unlock": "a new session holds no lock",

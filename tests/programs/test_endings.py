@@ -83,9 +83,9 @@ def test_long_output_into_a_closed_pipe_ends_quietly(folder, line):
 def failing_pyovn(failure, *words):
     code = f"""
 from pyovn.programs import pyovn
-from pyovn.programs.subcommands import why
+from pyovn.commands import why
 def fail(words): raise {failure}
-why.main = fail
+why.run = fail
 pyovn.main()"""
     done = subprocess.run([sys.executable, "-c", code, *words], capture_output=True, text=True, timeout=120)
     return done.returncode, done.stderr

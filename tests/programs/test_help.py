@@ -8,12 +8,13 @@ import pytest
 
 from pyovn import __version__
 from pyovn.lab import load
-from pyovn.manual import json_keys, reader, topics
+from pyovn.manual import help as reader
+from pyovn.manual import json_keys, topics
 from pyovn.manual.page import Entry, Heading
 from pyovn.programs.pyovn import run
 from tests.docs.pages import PAGES as MANUAL
 from tests.docs.pages import ROOT
-from tests.programs.test_manual import PAGES
+from tests.programs.manual_pages import PAGES
 
 
 @pytest.fixture(autouse=True)

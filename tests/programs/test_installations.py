@@ -5,8 +5,8 @@ import sys
 
 import pytest
 
-from pyovn.cli.tls_variable import tls_words
 from pyovn.command_io.installations import installed_settings
+from pyovn.commands.databases import options_of_nbctl
 
 KOLLA = {
     "etc/kolla/neutron-server/ml2_conf.ini": (
@@ -39,7 +39,7 @@ def test_microovn_has_remotes_a_switch_and_a_client_certificate(tmp_path):
         tmp_path, files | {f"{SNAP}/data/env/ovn.env": 'OVN_NB_CONNECT="ssl:a:6641"\nOVN_SB_CONNECT="ssl:a:6642"\n'}
     )
     assert (found["OVN_NB_DB"], found["OVS_RUNDIR"]) == ("ssl:a:6641", f"{tmp_path}/{SNAP}/run/switch")
-    assert tls_words(found)[::2] == ["-p", "-c", "-C"]
+    assert list(options_of_nbctl(found)) == ["private-key", "certificate", "ca-cert"]
 
 
 @pytest.mark.parametrize("variable", ["OVN_RUNDIR", "OVN_NB_DB", "OVN_SB_DB"])

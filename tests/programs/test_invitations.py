@@ -15,12 +15,14 @@ from pathlib import Path
 import pytest
 
 from pyovn.runtime import pki
+from pyovn.runtime.io.whole_files import write_whole
 from pyovn.services.commands import ServiceError
 from pyovn.services.invitation import Application, Refusal, Token, format_token, parse_token
 from pyovn.services.join import apply, redeem
 from pyovn.services.open_invitations import UNKNOWN
 from tests.docs.pages import blocks
 from tests.runtime.central import Central, running_central
+from tests.runtime.certificates import openssl
 from tests.runtime.processes import command
 from tests.waiting import eventually
 
@@ -95,7 +97,7 @@ def test_invalid_token_or_certificate_request_is_refused_and_leaves_the_invitati
     for reason, text in wrong.items():
         done = host.run("ovn-ctl", "join", text)
         assert (done.returncode, done.stderr.count("\n")) == (1, 1) and reason in done.stderr
-    with pytest.raises(ServiceError, match="openssl req"):
+    with pytest.raises(ServiceError, match="expected a certificate request"):
         apply(token, "no request")
     with socket.create_connection((token.address, token.port)) as stranger:
         stranger.sendall(b"GET / HTTP/1.0\r\n\r\n")
@@ -144,10 +146,10 @@ def test_join_keeps_the_token_if_the_disk_of_the_hosts_database_is_full(central,
 
 
 def test_failed_write_keeps_the_old_file_and_leaves_no_other(small_disk):
-    pki.write(file := small_disk / "cert.pem", "old", is_private=False)
+    write_whole(file := small_disk / "cert.pem", "old", is_private=False)
     fill(small_disk)
     with pytest.raises(OSError, match="No space left") as failure:
-        pki.write(file, "new", is_private=False)
+        write_whole(file, "new", is_private=False)
     assert (
         sorted(os.listdir(small_disk)) == ["cert.pem", "filler"]
         and file.read_text() == "old"
@@ -288,9 +290,7 @@ def test_invitation_from_an_earlier_release_can_be_redeemed_after_a_database_res
         assert not central.is_listening()
         central.start_server("sb")
         _, (_, certificate, _) = redeem(Token(*sample["token"])._replace(port=central.ports[1]), tmp_path / "host")
-        pki.openssl(
-            "verify", "-no_check_time", "-CAfile", str(central.folder / "ovn/pki/switchca/cacert.pem"), certificate
-        )
+        openssl("verify", "-no_check_time", "-CAfile", str(central.folder / "ovn/pki/switchca/cacert.pem"), certificate)
 
 
 BAD_COMMANDS = (

@@ -12,7 +12,7 @@ from pyovn.ovsdb.storage.log import encode
 from pyovn.replacement.databases import StoredDatabase
 from pyovn.replacement.older_release import private_folder
 from pyovn.schemas import schema_of_file
-from tests.programs.test_replace import BIN, ROW, files_in, output_of, prefix, pyovn  # noqa: F401
+from tests.programs.installation import BIN, ROW, files_in, output_of, prefix, pyovn  # noqa: F401
 from tests.waiting import eventually
 
 RESTORE = "restore --keep-changes ovn-northd"
@@ -164,6 +164,7 @@ def test_run_after_an_interruption_keeps_the_copy_of_the_converted_file(prefix, 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
 def test_signal_removes_the_private_directory(number):
+    signal.signal(number, signal.SIG_DFL)
     with pytest.raises(KeyboardInterrupt), private_folder() as folder:
         signal.raise_signal(number)
     assert not folder.exists()

@@ -10,11 +10,10 @@ from html.parser import HTMLParser
 import pytest
 
 from pyovn.manual import groff, html, management
-from pyovn.manual.__main__ import pages
 from pyovn.manual.page import REFERENCE, Entry, Example, Heading, Page, Paragraph
+from tests.programs.manual_pages import PAGES
 from tests.runtime.processes import Place
 
-PAGES = {f"{page.name}({page.section})": page for page in pages()}
 FIELDS = "ovn-logical-flows(7)"
 
 

@@ -9,13 +9,13 @@ from pyovn.cli.services.daemon import File
 from pyovn.lab import load, save
 from pyovn.ovsdb.storage.log import encode
 from pyovn.programs import ovsdb_tool
-from pyovn.programs.subcommands import graph
 from pyovn.runtime.io.replay import Recorder
 from pyovn.schemas import schema_of_file
 from pyovn.services.database_files import replace_file
+from tests.commands.running import run_pyovn
 from tests.diagnostics.zones.nodes import node_files
 from tests.lab.copies import copy_of
-from tests.lab.test_serve import detached, lab
+from tests.lab.served import detached, lab
 
 
 @pytest.fixture(autouse=True)
@@ -71,7 +71,7 @@ def test_prompt_of_a_copy_writes_private_files(cloud, tmp_path):
 @pytest.mark.parametrize("mode", [0o600, 0o644])
 def test_picture_is_as_private_as_its_database_file(database, mode):
     database.chmod(mode)
-    assert graph.main([f"--nb={database}", "--output=picture.svg"]) == 0
+    assert run_pyovn("graph", [f"--nb={database}", "--output=picture.svg"]) == 0
     assert mode_of("picture.svg") == mode
 
 

@@ -23,7 +23,6 @@ from pyovn.diagnostics.tools.doctor import replaced
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.ovsdb.storage.log import encode
-from pyovn.programs.subcommands import replace as commands
 from pyovn.replacement import host_checks, ownership, steps
 from pyovn.replacement.command_lines import command_line
 from pyovn.replacement.databases import StoredDatabase
@@ -34,64 +33,19 @@ from pyovn.replacement.restarts import restart_commands
 from pyovn.replacement.results import Obstacle
 from pyovn.schemas import schema_of_file
 from tests.docs.pages import ROOT
+from tests.programs.installation import (
+    BIN,
+    ORIGINAL,
+    ROW,
+    files_in,
+    old_schema,
+    output_of,
+    prefix,
+    pyovn,
+)
 from tests.waiting import eventually
 
-BIN = Path(sys.executable).parent
-DAEMONS = ("bin/ovn-controller", "bin/ovn-northd", "sbin/ovs-vswitchd", "sbin/ovsdb-server")
-ORIGINAL = '#!/bin/sh\necho "original $* 25.03.0"\n'
-LIBRARY = """
-rundir=${{{0}_RUNDIR-'{1}/run'}}
-logdir=${{{0}_LOGDIR-'{1}/log'}}
-sysconfdir=${{{0}_SYSCONFDIR-'{1}/etc'}}
-    dbdir='{1}/db'
-"""
-ROW = "00000000-0000-4000-8000-000000000001"
-
-
-def old_schema(name):
-    schema = schema_of_file(name).to_json() | {"version": "1.0.0"}
-    schema["tables"]["Meter"] = {"columns": {"unit": {"type": "string"}}, "isRoot": True}
-    return schema
-
-
-@pytest.fixture
-def prefix(tmp_path, monkeypatch, request):
-    monkeypatch.setattr(os, "environ", {"PATH": "/nonexistent"})
-    # The Python of the tests may belong to anybody.
-    monkeypatch.setattr(ownership, "_python_installation", list)
-    request.addfinalizer(partial(os.umask, os.umask(0o022)))
-    top = tmp_path / "with space"
-    files = dict.fromkeys(DAEMONS, ORIGINAL)
-    files["share/ovn/scripts/ovn-lib"] = LIBRARY.format("OVN", top)
-    files["share/openvswitch/scripts/ovs-lib"] = LIBRARY.format("OVS", top)
-    for name in ("ovn-nb.ovsschema", "ovn-sb.ovsschema"):
-        files[f"share/ovn/{name}"] = json.dumps(old_schema(name))
-    files["db/ovnnb_db.db"] = encode(old_schema("ovn-nb.ovsschema")).decode()
-    for name, text in files.items():
-        (top / name).parent.mkdir(parents=True, exist_ok=True)
-        (top / name).write_text(text)
-        (top / name).chmod(0o750)
-    return top
-
-
-@pytest.fixture
-def pyovn(prefix, capsys):
-    def run(line, status=0):
-        verb, *words = line.split()
-        result = getattr(commands, verb)([f"--prefix={prefix}", *words])
-        printed = "".join(capsys.readouterr())
-        assert result == status, printed
-        return printed
-
-    return run
-
-
-def files_in(folder):
-    return {path: (path.read_bytes(), path.stat().st_mode) for path in folder.rglob("*") if path.is_file()}
-
-
-def output_of(*command, **env):
-    return subprocess.check_output(command, env=env, text=True, timeout=60)
+__all__ = ["prefix", "pyovn"]
 
 
 def test_both_commands_can_be_repeated_and_leave_nothing_behind(prefix, pyovn):
@@ -166,6 +120,18 @@ def test_switch_that_is_cleaning_up_is_not_asked_for_its_flows(prefix, monkeypat
         "ovs-ctl stop --no-ovsdb-server >/dev/null 2>&1",
         "ovs-ctl start --no-ovsdb-server --system-id=host1",
     ]
+
+
+@pytest.mark.parametrize("is_running", [False, True])
+def test_restore_removes_the_guard_or_lets_the_running_switch_do_so(prefix, pyovn, monkeypatch, is_running):
+    pyovn("replace ovs-vswitchd")
+    done = []
+    monkeypatch.setattr(Installation, "uses_kernel_module", True)
+    monkeypatch.setattr(steps, "remove_guard", lambda: done.append("removed"))
+    if is_running:
+        monkeypatch.setattr(LocalSystem, "ask", lambda system, daemon, command: done.append(command))
+    steps.restore(Installation([str(prefix)], 1), ["ovs-vswitchd"], keeps_changes=False)
+    assert done == ["dpif/remove-guard-at-exit" if is_running else "removed"]
 
 
 def test_second_command_is_refused_by_a_lock_that_no_other_user_can_open(prefix, pyovn):

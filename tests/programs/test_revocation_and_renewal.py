@@ -14,6 +14,7 @@ from pyovn.runtime.io.tls import Tls
 from pyovn.services import join
 from pyovn.services.join import Membership, redeem
 from tests.runtime.central import Central, is_served, running_central
+from tests.runtime.certificates import openssl
 
 pytestmark = [
     pytest.mark.long,
@@ -27,7 +28,7 @@ DAY_S = 86400
 @contextmanager
 def valid_for(days):
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(pki, "DAYS", str(days))
+        patch.setattr(pki, "DAYS", days)
         yield
 
 
@@ -111,7 +112,7 @@ def test_expiry_is_reported_until_the_certificates_are_renewed(central, tmp_path
     in_nine_years = "-attime", str(int(time.time()) + 9 * 365 * DAY_S)
     _, own, central_ca, host_ca = map(str, join.tls_files(host.folder / "ovn"))
     for authority, certificate in ((host_ca, own), (central_ca, f"{central.folder}/ovn/central-cert.pem")):
-        pki.openssl("verify", *in_nine_years, "-CAfile", authority, certificate)
+        openssl("verify", *in_nine_years, "-CAfile", authority, certificate)
     assert pki.name_in(Path(own).read_text()) == "host"
     central.must("remove-host", "host")
     assert not central.accepts(membership)
@@ -151,7 +152,7 @@ def test_revocations_stay_in_force_while_the_ca_directory_is_missing(tmp_path):
 def test_status_of_northd_reports_its_expiring_certificate(central, tmp_path):
     key = str(tmp_path / "key.pem")
     certificate = str(tmp_path / "northd.pem")
-    pki.openssl(
+    openssl(
         "req",
         "-x509",
         "-newkey",

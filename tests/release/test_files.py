@@ -190,7 +190,7 @@ def test_bundle_is_one_directory_that_names_its_components(run, tmp_path):
     build = install(run, tmp_path, file(BUNDLE)).parent
     assert int(run("du", "-sm", "pyovn").split()[0]) <= 118
     _, *components = map(str.split, file(COMPONENTS).read_text().splitlines())
-    assert {"python", "openssl", "msgspec", "pyovn"} <= {name for name, *_ in components}
+    assert {"python", "openssl", "cryptography", "msgspec", "pyovn"} <= {name for name, *_ in components}
     assert [name for name, *_ in components if not any((build / "licenses" / name).iterdir())] == []
 
 
@@ -214,4 +214,5 @@ def test_bundle_has_every_library_that_pyovn_imports(run, tmp_path):
     (python,) = install(run, tmp_path, file(BUNDLE)).glob("python3*")
     sources = "".join(path.read_text() for path in (ROOT / "pyovn").rglob("*.py"))
     imported = set(re.findall(r"^ *(?:import|from) (\w+)", sources, re.M)) & sys.stdlib_module_names
-    run(python, "-I", "-c", f"import h11, msgspec, yaml, {', '.join(imported - {'readline'})}")
+    libraries = "backports.zstd, cryptography.x509, h11, msgspec, yaml"
+    run(python, "-I", "-c", f"import {libraries}, {', '.join(imported - {'readline'})}")

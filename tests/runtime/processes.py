@@ -27,6 +27,7 @@ PIP_SCRIPTS = tomllib.loads(Path(FOLDERS[0], "pyproject.toml").read_text())["pro
 """The programs that start as daemons. The others have the launcher of short commands."""
 
 MAINS = {
+    "pyovn": "pyovn.programs.pyovn:main",
     "ovsdb-server": "pyovn.programs.ovsdb_server:main",
     "ovsdb-client": "pyovn.programs.ovsdb_client:main",
     "ovsdb-tool": "pyovn.programs.ovsdb_tool:main",
@@ -56,6 +57,7 @@ MAINS = {
     "ovn-ic-sbctl": "pyovn.programs.ovn_ic_sbctl:main",
     "ovs-vswitchd": "pyovn.programs.ovs_vswitchd:main",
 }
+PYOVN = Path(sys.executable).with_name("pyovn")
 
 
 @dataclass
@@ -121,9 +123,18 @@ class Place:
 def command(name: str) -> list[str]:
     """The argv prefix that runs one of pyovn's programs from the source tree.
 
-    It states the same role as the program's launcher.
+    It states the same role as the program's launcher. So a short command sees no libraries until it asks for them.
     """
     module, _, main = MAINS[name].partition(":")
-    code = f"import sys; sys.path += {FOLDERS}; from {module} import {main}; sys.argv[0] = {name!r}; sys.exit({main}())"
-    role = () if name in PIP_SCRIPTS else LEAN_OPTION
+    is_lean = name not in PIP_SCRIPTS
+    folders = FOLDERS[:1] if is_lean else FOLDERS
+    code = f"import sys; sys.path += {folders}; from {module} import {main}; sys.argv[0] = {name!r}; sys.exit({main}())"
+    role = LEAN_OPTION if is_lean else ()
     return [sys.executable, "-S", *role, "-c", code]
+
+
+def is_gone(pid):
+    try:
+        return "(zombie)" in Path(f"/proc/{pid}/status").read_text()
+    except (FileNotFoundError, ProcessLookupError):
+        return True

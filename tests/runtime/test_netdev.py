@@ -11,7 +11,7 @@ from pyovn.runtime.linux import netlink
 from pyovn.runtime.linux.netdev import NetdevError, read_link, set_mac, set_mtu, set_up
 from pyovn.vswitch.effects import OffloadedFrame
 from pyovn.vswitch.host.devices import Tap, open_packet, open_tap
-from tests.packet.test_offload import unfinished
+from tests.packet.offloaded_frames import unfinished
 
 NAME = "tap0"
 FRAME = bytes.fromhex("ffffffffffff02000000000108b5") + bytes(46)

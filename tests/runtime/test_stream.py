@@ -16,24 +16,7 @@ import pytest
 from pyovn.core.remote import Remote, RemoteError, parse_remote
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
-
-
-class Receiver:
-    """A `StreamUser` that records the connection's state, the received data and the reason for closing."""
-
-    def __init__(self) -> None:
-        self.up = False
-        self.data = b""
-        self.reason: str | None = None
-
-    def opened(self, stream: Stream) -> None:
-        self.up = True
-
-    def arrived(self, stream: Stream, data: bytes) -> None:
-        self.data += data
-
-    def closed(self, stream: Stream, reason: str) -> None:
-        self.reason = reason
+from tests.runtime.receiver import Receiver
 
 
 class Acceptor:

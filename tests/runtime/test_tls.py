@@ -8,7 +8,6 @@ import shutil
 import socket
 import ssl
 import struct
-import subprocess
 import threading
 from collections import Counter
 from collections.abc import Iterator
@@ -24,24 +23,11 @@ from pyovn.core.tls_settings import TlsSettings
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
 from pyovn.runtime.io.tls import EVERY_VERSION, Tls, protocol_range
-from tests.runtime.test_stream import Receiver
+from tests.runtime.certificates import certify
+from tests.runtime.receiver import Receiver
 from tests.waiting import PATIENCE_S
 
 pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="no openssl to make certificates with")
-
-
-def certify(folder: Path, name: str) -> TlsSettings:
-    """Create a key and a self-signed certificate, which is also its own CA."""
-    subject = ["-subj", f"/CN={name}", "-days", "2", "-keyout", f"{name}-key.pem", "-out", f"{name}.pem"]
-    subprocess.run(
-        ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *subject],
-        cwd=folder,
-        check=True,
-        capture_output=True,
-    )
-    key = str(folder / f"{name}-key.pem")
-    certificate = str(folder / f"{name}.pem")
-    return TlsSettings(private_key=key, certificate=certificate, ca_cert=certificate)
 
 
 @pytest.fixture(scope="module")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import pyovn
-from tests.schemas.test_settings import SETTINGS, settings_for
+from pyovn.schemas import SETTINGS, settings_for
 
 ROOT = Path(pyovn.__file__).parent
 DAEMONS = ("northd", "controller", "vswitch", "interconnect", "vtep", "diagnostics/engine/reach")

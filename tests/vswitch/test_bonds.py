@@ -6,35 +6,15 @@ from collections import Counter
 
 import pytest
 
-from pyovn.ovsdb.operation import EVERY, Condition, Insert, Mutate, Mutation, Named, Update
+from pyovn.ovsdb.operation import Condition, Update
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.commands.command import CommandRefused
-from pyovn.vswitch.commands.contents import COMMANDS
 from pyovn.vswitch.effects import DeviceChanged, Transmit
 from pyovn.vswitch.model import bonds
 from pyovn.vswitch.model.mac_learning import MacTable
 from pyovn.vswitch.model.port import BridgePort, Kind
-from tests.vswitch.board import Board, ethernet, make_board, parse_rule
-
-BROADCAST = 0xFFFFFFFFFFFF
-GUEST = 0x020000000011
-OUTSIDE = 0x02000000F022
-MEMBERS = ("m1", "m2", "m3")
-
-
-def bonded(**columns: object) -> Board:
-    """br0 with p1, p2 and a bond of three members."""
-    board = make_board("p1", "p2")
-    made = [Insert(db.Interface, {"name": name, "type": "dummy"}, name) for name in MEMBERS]
-    port = Insert(db.Port, {"name": "bond0", "interfaces": tuple(map(Named, MEMBERS)), **columns}, "bond0")
-    board.transact(*made, port, Mutate(db.Bridge, EVERY, [Mutation("ports", "insert", (Named("bond0"),))]))
-    assert board.ask(parse_rule("actions=NORMAL")) == []
-    board.send("p1", frame(GUEST))
-    return board
-
-
-def frame(src: int, dst: int = BROADCAST, payload: bytes = bytes(46)) -> bytes:
-    return ethernet(src, dst, 0x88B5, payload)
+from tests.vswitch.board import Board, ethernet
+from tests.vswitch.bonded_bridge import BROADCAST, GUEST, MEMBERS, OUTSIDE, ask, bonded, frame
 
 
 def link(board: Board, member: str, up: bool) -> list[tuple[str, bytes]]:
@@ -45,11 +25,6 @@ def link(board: Board, member: str, up: bool) -> list[tuple[str, bytes]]:
 
 def transmitted(board: Board) -> list[tuple[str, bytes]]:
     return [(effect.interface, effect.frame) for effect in board.settle() if isinstance(effect, Transmit)]
-
-
-def ask(board: Board, command: str, *words: str) -> str:
-    (found,) = (each for each in COMMANDS if each.name == command)
-    return found.answer(board.switch, list(words), board.now)
 
 
 def ports(sent: list[tuple[str, bytes]]) -> set[str]:

@@ -14,7 +14,7 @@ from pyovn.packet import bpdu
 from pyovn.packet.bpdu import Bpdu, PriorityVector, Times
 from pyovn.packet.malformed import Malformed
 from tests.vswitch.fabric import Fabric
-from tests.vswitch.test_spanning_trees import PROTOCOLS, add_bridge, frame
+from tests.vswitch.spanning_trees import PROTOCOLS, add_bridge, frame
 
 CASES = int(os.environ.get("PYOVN_FUZZ_CASES", "1000"))
 ADDRESSES = 12

@@ -31,10 +31,7 @@ from pyovn.vswitch.effects import (
     SetDevice,
 )
 from tests.vswitch.board import Board, PortSpec, bridge_operations, ethernet, make_board, udp
-
-
-def interface(board: Board, name: str) -> db.Interface:
-    return next(row for row in board.store.rows(db.Interface).values() if row.name == name)
+from tests.vswitch.interface_rows import interface
 
 
 def top(board: Board) -> db.OpenvSwitch:
@@ -149,7 +146,7 @@ def test_cur_cfg_is_updated_only_after_new_devices_are_opened() -> None:
     board.switch.tick(0.0)
     board.switch.tick(0.0)
     assert top(board).cur_cfg == top(board).next_cfg - 1
-    board.switch.receive("t1", DeviceOpened(2, 1500, 3, False), 0.0)
+    board.switch.receive("t1", DeviceOpened(2, 1500, 3, False, False), 0.0)
     board.settle()
     assert top(board).cur_cfg == top(board).next_cfg
     assert interface(board, "t1").link_state == "down"

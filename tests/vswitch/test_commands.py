@@ -11,15 +11,7 @@ from pyovn.vswitch.commands import refused
 from pyovn.vswitch.commands.command import CommandRefused
 from pyovn.vswitch.commands.contents import COMMANDS
 from tests.vswitch.board import Board, icmp, make_board, parse_rule, tcp, udp
-
-ANSWERS = {command.name: command for command in COMMANDS}
-
-
-def ask(board: Board, name: str, *words: str) -> list[str]:
-    """The lines that a management command prints."""
-    command = ANSWERS[name]
-    assert command.min_args <= len(words) <= command.max_args
-    return "".join(command.answer(board.switch, list(words), board.now)).splitlines()
+from tests.vswitch.management import ANSWERS, ask
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ from pyovn.ovsdb.operation import EVERY, Update
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.commands.command import CommandRefused
 from tests.vswitch.board import ethernet, make_board, tcp, udp
-from tests.vswitch.test_commands import ask
+from tests.vswitch.management import ask
 
 DATAGRAM = udp("10.0.0.1", "10.0.0.2", 1000, 53)
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from pyovn.vswitch.commands.command import CommandRefused
-from pyovn.vswitch.commands.contents import COMMANDS
 from tests.vswitch.board import Board, make_board, parse_rule, udp
+from tests.vswitch.traces import ask
 
 RULES = """
     priority=5,ip,cookie=0x77 actions=load:1->NXM_NX_REG0[],ct(table=1,zone=5)
@@ -15,14 +15,6 @@ RULES = """
     table=2,in_port=1 actions=dec_ttl,output:2
     table=2,in_port=2 actions=drop
 """
-
-
-ANSWERS = {command.name: command.answer for command in COMMANDS}
-
-
-def ask(board: Board, name: str, *words: str) -> str:
-    """Run a management command, and return its output."""
-    return "".join(ANSWERS[name](board.switch, list(words), board.now))
 
 
 @pytest.fixture

@@ -16,7 +16,7 @@ from pyovn.vswitch.conntrack.entry import Conntrack
 from pyovn.vswitch.datapath.revalidator import purge
 from tests.packet.frames import FRAMES, UDP, ethernet, ipv4, ipv6
 from tests.vswitch.board import Board, make_board, parse_rule, udp
-from tests.vswitch.test_hostile_peer import HANDLING
+from tests.vswitch.hostile_input import HANDLING
 
 FRAME_HEADER = 14
 TOTAL_LENGTH = 16

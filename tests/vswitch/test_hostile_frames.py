@@ -9,35 +9,15 @@ import random
 
 import pytest
 
-from pyovn.packet.offload import HEADER_SIZE, TCP_V4, UDP_SEGMENTS, Offload
+from pyovn.packet.offload import TCP_V4, UDP_SEGMENTS, Offload
 from pyovn.vswitch.effects import OffloadedFrame
 from pyovn.vswitch.host.devices import parse_arrival
 from pyovn.vswitch.model.port import BridgePort
-from tests.packet.frames import FRAMES
-from tests.vswitch.board import Board, make_board, parse_rule, tcp, udp
-from tests.vswitch.test_bridges import interface
-from tests.vswitch.test_hostile_peer import HANDLING
+from tests.vswitch.board import Board, make_board, parse_rule, udp
+from tests.vswitch.hostile_input import HANDLING, LONG, spoiled
+from tests.vswitch.interface_rows import interface
 
 ROUNDS = 1000
-LONG = [tcp("10.0.0.1", "10.0.0.2", 5, 80, 0x18) + bytes(3000), udp("10.0.0.1", "10.0.0.2", 5, 80, bytes(3000))]
-TAGGED = [frame[:12] + b"\x81\0\0\5" + frame[12:] for frame in FRAMES]
-
-
-def spoiled(chance: random.Random) -> bytes:
-    """Random device input: a virtio-net header followed by a frame, both possibly corrupted."""
-    header = bytearray(HEADER_SIZE)
-    if chance.random() < 0.7:
-        sizes = [chance.choice((0, 1, 8, 20, 536, 1448, 0xFFFF)).to_bytes(2, "little") for _ in range(2)]
-        places = [chance.choice((0, 6, 14, 16, 34, 38, 54, 200, 0xFFFF)).to_bytes(2, "little") for _ in range(2)]
-        header[:] = bytes((chance.randrange(4), chance.choice((0, 1, 3, 4, 5, 0x81, 0xFF)))) + b"".join(sizes + places)
-    frame = bytearray(chance.choice(chance.choice((FRAMES, TAGGED, LONG))))
-    for _ in range(chance.randrange(4)):
-        frame[chance.randrange(min(len(frame), 80))] = chance.choice(
-            (0, 1, 0x45, 0x60, 0x80, 0xFF, chance.randrange(256))
-        )
-    if chance.random() < 0.3:
-        del frame[chance.randrange(len(frame) + 1) :]
-    return bytes(header + frame)
 
 
 def port(board: Board, name: str) -> BridgePort:

@@ -16,9 +16,10 @@ from pyovn.openflow.message import OF10, Error
 from pyovn.openflow.message_codec import VERSIONS, decode, encode
 from pyovn.vswitch.effects import Datagram
 from pyovn.vswitch.tunnel.encap import encode_geneve
-from tests.openflow.test_message_codec import CASES
+from tests.openflow.sample_messages import CASES
 from tests.packet.frames import FRAMES
 from tests.vswitch.board import Board, make_board, parse_rule
+from tests.vswitch.hostile_input import HANDLING
 
 
 def session(version: int) -> tuple[Board, Connection]:
@@ -86,19 +87,6 @@ def test_no_openflow_message_crashes_the_switch(
             data[2:4] = len(data).to_bytes(2, "big")
         answers(board, connection, bytes(data))
     assert board.numbers() == {"p1": 1, "p2": 2}
-
-
-HANDLING = (
-    "table=0,priority=1 actions=output:2",
-    "table=0,priority=10,ip actions=ct(table=1,zone=5)",
-    "table=0,priority=9,ipv6 actions=ct(table=1,zone=6,nat)",
-    "table=1,priority=1,ct_state=+new+trk,ip actions=ct(commit,zone=5,nat(src=192.0.2.1)),output:2",
-    "table=1,priority=0 actions=dec_ttl,mod_vlan_vid:5,output:2",
-    "table=0,priority=20,arp actions=move:NXM_OF_ETH_SRC[]->NXM_OF_ETH_DST[],set_field:2->arp_op,in_port",
-    "table=0,priority=20,udp,tp_dst=67 actions=controller(userdata=00.01.02)",
-    "table=0,priority=20,icmp6 actions=set_field:0x40->nw_tos,dec_ttl,set_field:fe80::1->ipv6_src,output:2,in_port",
-    "table=0,priority=19,tcp actions=set_field:5->tcp_dst,set_field:10.0.0.3->nw_dst,resubmit(,1)",
-)
 
 
 def test_truncated_frame_is_forwarded_or_dropped() -> None:

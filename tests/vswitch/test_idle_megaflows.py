@@ -13,7 +13,7 @@ from pyovn.schemas import vswitch as db
 from pyovn.vswitch.datapath import idle
 from pyovn.vswitch.xlate.translate import TRANSLATIONS
 from tests.vswitch.board import ethernet, make_board, udp
-from tests.vswitch.test_bonds import BROADCAST, GUEST, OUTSIDE, ask, bonded, frame
+from tests.vswitch.bonded_bridge import BROADCAST, GUEST, OUTSIDE, ask, bonded, frame
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
 

@@ -28,7 +28,7 @@ from pyovn.vswitch.datapath.key_fields import KeyField, read_fields
 from pyovn.vswitch.datapath.module import encoding
 from pyovn.vswitch.datapath.module.key_shapes import kernel_mask, shape_of
 from pyovn.vswitch.tunnel.encap import TunnelError
-from tests.vswitch.test_key_shapes import key_of
+from tests.vswitch.module_keys import key_of
 
 SEEDS = range(int(os.environ.get("PYOVN_SEEDS", "2")))
 OUTSIDE_THE_DATA = (IndexError, struct.error)

@@ -11,7 +11,7 @@ from pyovn.packet.offload import Offload, whole_frames
 from pyovn.vswitch.effects import OffloadedFrame, Transmit, Udp
 from pyovn.vswitch.model.ofproto import every_tunnel
 from pyovn.vswitch.tunnel.encap import decode_geneve
-from tests.packet.test_offload import unfinished
+from tests.packet.offloaded_frames import unfinished
 from tests.vswitch.board import make_board, parse_rule
 
 LONG, OFFLOAD = unfinished(4, 6, bytes(3000), 1400)

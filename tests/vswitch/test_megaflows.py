@@ -15,8 +15,8 @@ from pyovn.vswitch.effects import Datagram
 from pyovn.vswitch.text.normalize import normalize_actions
 from pyovn.vswitch.tunnel.encap import encode_geneve
 from tests.vswitch.board import Board, make_board, udp
+from tests.vswitch.management import ask
 from tests.vswitch.reference import reference
-from tests.vswitch.test_commands import ask
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 53)
 RULES = (

@@ -15,7 +15,7 @@ from pyovn.vswitch.datapath.module.key_shapes import ParsedKey, kernel_mask
 from pyovn.vswitch.datapath.module.uapi import Key, Tunnel
 from pyovn.vswitch.xlate.translate import translate
 from tests.vswitch.board import make_board, udp
-from tests.vswitch.test_key_shapes import key_of, masked, tunnel_of
+from tests.vswitch.module_keys import key_of, masked, tunnel_of
 
 IP = attribute(Key.ETHERTYPE, b"\x08\0") + attribute(Key.IPV4, bytes(8) + bytes((99, 0, 64, 0)))
 LLC = b""

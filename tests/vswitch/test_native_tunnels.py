@@ -13,7 +13,7 @@ from pyovn.vswitch.effects import Outgoing
 from pyovn.vswitch.model.underlay import Underlay, add_address, learn_neighbor, send
 from pyovn.vswitch.tunnel.encap import encode_geneve
 from tests.vswitch.board import Board, bridge_operations, make_board, parse_rule, udp
-from tests.vswitch.test_explain import ask
+from tests.vswitch.traces import ask
 
 ENDS = "src=192.168.0.1,dst=192.168.0.2"
 OUTER = (

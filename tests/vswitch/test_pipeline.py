@@ -11,7 +11,7 @@ from pyovn.packet.sctp import crc32c
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.effects import OffloadedFrame
 from tests.vswitch.board import Board, bridge_operations, ethernet, ipv4, make_board, udp
-from tests.vswitch.test_commands import ask
+from tests.vswitch.management import ask
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
 ROUTED = udp("10.0.0.1", "10.0.0.2", 1, 2, ttl=63)

@@ -297,6 +297,30 @@ def test_bundle_commit_reply_waits_for_revalidation():
     assert not any(megaflow.actions for megaflow in megaflows(board))
 
 
+def test_queued_bundles_share_sweeps_and_are_confirmed_in_order():
+    def ticks_for(count):
+        board = board_with_megaflows(500)
+        channel = board.channel()
+        wanted = []
+        for number in range(count):
+            channel.send(of.BundleAdd(number, parse_rule(f"table=1,priority={40000 + number},metadata=7 actions=drop")))
+            commit = channel.send(of.BundleControl(number, of.BundleKind.COMMIT_REQUEST))
+            wanted += [commit, channel.send(of.BarrierRequest())]
+        wanted.append(channel.send(of.AggregateRequest()))
+
+        answered = []
+        ticks = 0
+        while len(answered) < len(wanted):
+            board.switch.tick(board.now)
+            ticks += 1
+            answered += [xid for xid, _ in channel.take()]
+            assert not answered or not any(megaflow.actions for megaflow in megaflows(board))
+        assert answered == wanted
+        return ticks
+
+    assert ticks_for(50) < 5 * ticks_for(1)
+
+
 def test_revalidation_that_takes_long_keeps_all_megaflows():
     board = board_with_megaflows(500)
     board.channel().send(parse_rule("table=1,priority=40000,metadata=7 actions=3"))

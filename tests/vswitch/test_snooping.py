@@ -5,14 +5,14 @@ from random import Random
 
 import pytest
 
-from pyovn.packet import icmp6, igmp, mld
+from pyovn.packet import igmp, mld
 from pyovn.schemas import vswitch as db
 from tests.vswitch import board as frames
 from tests.vswitch.board import make_board
+from tests.vswitch.management import ask
+from tests.vswitch.multicast import GROUP, join, multicast, number, of_igmp, of_mld, query
 from tests.vswitch.reference import reference
-from tests.vswitch.test_commands import ask
 
-GROUP = "239.1.1.1"
 GROUP6 = "ff05::1:3"
 TO_INCLUDE = 3
 TO_EXCLUDE = 4
@@ -20,43 +20,11 @@ ALLOW = 5
 BLOCK = 6
 
 
-def number(address):
-    return int(ip_address(address))
-
-
-def multicast(frame, group):
-    """The frame with the Ethernet address of a group."""
-    packed = ip_address(group).packed
-    return (b"\x33\x33" + packed[-4:] if ":" in group else bytes((1, 0, 0x5E, packed[1] & 0x7F)) + packed[2:]) + frame[
-        6:
-    ]
-
-
 def data(group):
     udp = bytes.fromhex("0001 0002 0008 ffff")
     return multicast(
         (frames.ipv6("fe80::1", group, 17, udp) if ":" in group else frames.ipv4("10.0.0.1", group, 17, udp)), group
     )
-
-
-def of_igmp(to, message, source="10.0.0.1"):
-    return multicast(frames.ipv4(source, to, igmp.PROTOCOL, igmp.build(message)), to)
-
-
-def of_mld(to, kind, word, payload):
-    message = icmp6.build(icmp6.Icmp6(kind, 0, word, payload), number("fe80::1"), number(to))
-    router_alert = bytes((icmp6.PROTOCOL, 0, 5, 2, 0, 0, 1, 0))
-    return multicast(frames.ipv6("fe80::1", to, 0, router_alert + message, hops=1), to)
-
-
-def query(group="", source="10.0.0.1"):
-    return of_igmp(group or "224.0.0.1", igmp.Igmp(igmp.QUERY, 100, number(group or "0.0.0.0")), source)
-
-
-def join(group):
-    if ":" in group:
-        return of_mld(group, mld.REPORT_V1, 0, ip_address(group).packed)
-    return of_igmp(group, igmp.Igmp(igmp.REPORT_V2, 0, number(group)))
 
 
 def leave(group):

@@ -19,26 +19,16 @@ from pyovn.vswitch.sessions.descriptions import describe_port
 from pyovn.vswitch.spanning_tree.rstp import Rstp
 from pyovn.vswitch.spanning_tree.stp import Stp
 from pyovn.vswitch.spanning_tree.tree import BridgeSettings, PortSettings, Send
-from tests.vswitch.board import bridge_operations, ethernet
+from tests.vswitch.board import bridge_operations
 from tests.vswitch.fabric import Fabric, Mixed
+from tests.vswitch.multicast import GROUP, join, query
 from tests.vswitch.reference import reference
-from tests.vswitch.test_snooping import GROUP, join, query
+from tests.vswitch.spanning_trees import PROTOCOLS, add_bridge, frame
 from tests.vswitch.topologies import KINDS, history
 
 pytestmark = pytest.mark.long
 
-PROTOCOLS = ["stp", "rstp"]
 SETTLED_S = {"stp": 31, "rstp": 6}
-EVERYONE = 0xFFFFFFFFFFFF
-
-
-def frame(source, target=EVERYONE):
-    return ethernet(source, target, 0x88B5, bytes(46))
-
-
-def add_bridge(fabric, name, protocol, *ports, **other):
-    config = {"hwaddr": f"02:00:00:00:00:0{name.lower()}", **other}
-    fabric.bridge(name, *ports, **{f"{protocol}_enable": True}, other_config=config)
 
 
 def ring(protocol):

@@ -7,7 +7,7 @@ from pyovn.schemas import vswitch as db
 from pyovn.vswitch.commands.command import CommandRefused
 from pyovn.vswitch.commands.monitors import standby
 from pyovn.vswitch.model.liveness import GREETING_S
-from tests.vswitch.test_liveness import ENABLED, Pair, configure
+from tests.vswitch.bfd_pair import ENABLED, Pair, configure
 
 
 def gateways(*, is_ovn=True):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from random import Random
 
 import pytest
@@ -17,6 +16,7 @@ from pyovn.vswitch.datapath.revalidator import purge
 from pyovn.vswitch.effects import CloseDevice, DeviceOpened, OpenBridge, OpenDevice, Transmit
 from pyovn.vswitch.model import classifier
 from tests.vswitch.board import bridge_operations, make_board, parse_rule, udp
+from tests.work import calls_of
 
 DELETE_ALL = FlowMod(command=FlowCommand.DELETE, table=of.ALL_TABLES)
 PORTS = range(1, 31)
@@ -250,17 +250,6 @@ def test_overwritten_status_column_is_written_again():
     assert board.numbers() == {"a": 1}
 
 
-def calls_of(work):
-    """Run `work` and count its function calls, including calls of built-in functions."""
-    events = []
-    sys.setprofile(lambda frame, event, argument: events.append(event))
-    try:
-        work()
-    finally:
-        sys.setprofile(None)
-    return events.count("call") + events.count("c_call")
-
-
 def test_cost_of_adding_a_port_is_independent_of_the_port_count():
     def calls(ports):
         board = make_board(*(f"p{number}" for number in range(ports)))
@@ -286,3 +275,16 @@ def test_cost_of_one_bfd_timer_is_independent_of_the_session_count():
         return calls_of(board.settle)
 
     assert calls(40) < 1.2 * calls(4)
+
+
+def test_busy_sessions_take_turns_with_a_later_one(board):
+    busy = [board.switch.open_channel("br0") for _ in range(2)]
+    late = board.switch.open_channel("br0")
+    for channel in busy:
+        for _ in range(20):
+            channel.send(of.FlowStatsRequest())
+    late.send(of.BundleAdd(1, DELETE_ALL))
+    late.send(of.BundleControl(1, BundleKind.COMMIT_REQUEST))
+    next(None for _ in turns(board) if late.take())
+    dumps = [message for channel in busy for _, message in channel.take() if message.flows and not message.more]
+    assert len(dumps) < 10

@@ -8,7 +8,7 @@ from pyovn.ovsdb.operation import EVERY, Insert, Named, Update
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.commands.command import CommandRefused
 from tests.vswitch.board import Board, make_board, udp
-from tests.vswitch.test_commands import ask
+from tests.vswitch.management import ask
 
 TARGETS = {"targets": ("127.0.0.1:9",)}
 ASKED = {

@@ -13,9 +13,11 @@ from random import Random
 
 import pytest
 
+from pyovn.core.value import replace
 from pyovn.lab import load
 from pyovn.openflow.action import Output
-from pyovn.openflow.message import FlowMod, TlvCommand, TlvMapping, TlvTableMod
+from pyovn.openflow.match import from_slots
+from pyovn.openflow.message import FlowCommand, FlowMod, TlvCommand, TlvMapping, TlvTableMod
 from pyovn.openflow.text.action_text import parse_actions
 from pyovn.packet import slot
 from pyovn.packet.packet import Packet
@@ -27,10 +29,20 @@ from pyovn.vswitch.datapath.module.uapi import PacketAttr
 from pyovn.vswitch.datapath.module.upcalls import Upcall
 from pyovn.vswitch.model.bits import WIDTHS
 from pyovn.vswitch.xlate.translate import FALLBACKS, translate
-from tests.vswitch import test_megaflow_histories as histories
-from tests.vswitch import test_single_bits as single_bits
 from tests.vswitch.board import bridge_operations, make_board, parse_rule, udp
-from tests.vswitch.test_key_shapes import key_of
+from tests.vswitch.module_keys import key_of
+from tests.vswitch.random_fields import (
+    CARRIED,
+    GROUPS,
+    LAST_TABLE,
+    LONG_ENOUGH,
+    arriving,
+    is_of,
+    neighbors,
+    random_actions,
+    random_match,
+)
+from tests.vswitch.random_flows import PORTS, random_flow, random_frame, two_bridges
 
 SEEDS = range(int(os.environ.get("PYOVN_SEEDS", "4")))
 RESULT = attrgetter(
@@ -66,16 +78,16 @@ def varied_board(random, flow):
     )
     for name in ("tagged", "q2"):
         board.set(db.Port, name, tag=7)
-    board.ask(TlvTableMod(TlvCommand.ADD, (TlvMapping(0x102, 0x80, 4, 0),)), *single_bits.GROUPS)
-    packet = single_bits.from_slots(single_bits.is_of(flow))
+    board.ask(TlvTableMod(TlvCommand.ADD, (TlvMapping(0x102, 0x80, 4, 0),)), *GROUPS)
+    packet = from_slots(is_of(flow))
     for number in range(24):
-        table = number % (single_bits.LAST_TABLE + 1)
+        table = number % (LAST_TABLE + 1)
         actions = ()
         for _ in range(random.randint(1, 4)):
             text = random.choice(MORE_ACTIONS)
             is_usable = random.random() < 0.4 and (table < 3 or "resubmit" not in text)
-            actions += parse_actions(text) if is_usable else single_bits.random_actions(random, table, packet)
-        match = single_bits.random_match(random, flow)
+            actions += parse_actions(text) if is_usable else random_actions(random, table, packet)
+        match = random_match(random, flow)
         if all(at < slot.TUN_METADATA0 for at, _, _ in match.terms):
             board.ask(FlowMod(match, actions, table=table, priority=random.randint(1, 9)))
     board.ask(FlowMod(actions=(Output(1),), priority=0))
@@ -87,23 +99,19 @@ def varied_board(random, flow):
 def test_random_flows_and_frames_of_every_kind_give_the_same_megaflows(seed):
     random = Random(seed)
     fitted = []
-    for frame in random.sample(single_bits.LONG_ENOUGH, 10):
+    for frame in random.sample(LONG_ENOUGH, 10):
         carried = [random.getrandbits(128) & width if random.random() < 0.5 else 0 for width in WIDTHS]
         carried[slot.TUN_METADATA0] = random.getrandbits(32)
         flow = Packet(frame).flow
-        for at in single_bits.CARRIED:
+        for at in CARRIED:
             flow[at] = carried[at]
         ofproto = varied_board(random, flow).switch.ofproto
-        variants = [(frame, carried), *random.sample(list(single_bits.neighbors(random, frame, carried)), 4)]
+        variants = [(frame, carried), *random.sample(list(neighbors(random, frame, carried)), 4)]
         for _ in range(2):
             points = [ofproto.ingress_ports[name].point for name in ("p1", "g1", "q2")] + list(
                 ofproto.recirc_points.values()
             )[:6]
-            fitted += [
-                compare(ofproto, point, single_bits.arriving(point, *variant))
-                for point in points
-                for variant in variants
-            ]
+            fitted += [compare(ofproto, point, arriving(point, *variant)) for point in points for variant in variants]
     assert sum(fitted) > 0.8 * len(fitted)
 
 
@@ -111,20 +119,18 @@ def test_random_flows_and_frames_of_every_kind_give_the_same_megaflows(seed):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_index_follows_a_history_of_flow_changes(seed):
     random = Random(seed)
-    board = histories.two_bridges(random)
+    board = two_bridges(random)
     ofproto = board.switch.ofproto
     added = []
     ofproto.uses_words = True
     for _ in range(120):
         if added and random.random() < 0.4:
-            flow = histories.replace(
-                added.pop(random.randrange(len(added))), command=histories.FlowCommand.DELETE_STRICT, actions=()
-            )
+            flow = replace(added.pop(random.randrange(len(added))), command=FlowCommand.DELETE_STRICT, actions=())
         else:
-            added.append(flow := histories.random_flow(random))
+            added.append(flow := random_flow(random))
         board.ask(flow)
-        point = ofproto.ingress_ports[random.choice(histories.PORTS)].point
-        assert compare(ofproto, point, Packet(histories.random_frame(random)).flow)
+        point = ofproto.ingress_ports[random.choice(PORTS)].point
+        assert compare(ofproto, point, Packet(random_frame(random)).flow)
 
 
 @pytest.mark.parametrize(

@@ -325,12 +325,12 @@ def blocked_addresses(database: Database, port: str, mac: str, addresses: Collec
     addresses.
     """
     # Imported here, because only CHECK needs it.
-    from pyovn.logical.port_security import entries_in_effect
+    from pyovn.logical.port_security import enforced
 
     texts = [
         text for row in database.rows(PORTS, "port_security", named(port)) for text in elements(row["port_security"])
     ]
-    entries = [split_words(text.lower()) for text in texts] if entries_in_effect(texts) else []
+    entries = [split_words(text.lower()) for text in enforced(texts) if text.strip()]
     allowed = [[each for word in entry if (each := _interface(word))] for entry in entries if mac in entry]
     if entries and not allowed:
         return [mac]

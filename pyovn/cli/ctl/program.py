@@ -150,6 +150,7 @@ class Program:
         database_variable: str = "",
         options_variable: str = "",
         daemon_variable: str = "",
+        check_rows: Callable[[Rows], None] | None = None,
         after_commit: Callable[[Client, Rows, Writer, Mapping[str, str]], int] | None = None,
         foresee: Callable[[Rows, Any, str], Foresight] | None = None,
         shown_names: Callable[[Rows], Callable[[str, str], Row | None]] | None = None,
@@ -185,6 +186,8 @@ class Program:
         self.options_variable = options_variable
         self.daemon_variable = daemon_variable
         """The environment variable with the daemon's control socket; empty if the program has no daemon mode."""
+        self.check_rows = check_rows
+        """Checks the changed rows before they are committed. It adds warnings, or raises `CommandError`."""
         self.after_commit = after_commit
         """A check that runs once the daemons have applied the change. ovs-vsctl uses it to report interfaces that could
         not be opened.

@@ -4,7 +4,7 @@ asked to, print. Nothing is printed on `out` before the commit; an error is one 
 
 from __future__ import annotations
 
-from pyovn.cli.client import CommandError, Exit, ServerError, Target, TimedOut, TryAgain, Unreachable, advice_for
+from pyovn.cli.client import CommandError, Exit, ServerError, Target, TimedOut, TryAgain, Unreachable
 from pyovn.cli.ctl import grammar
 from pyovn.cli.ctl.progress import progress_of
 from pyovn.cli.ctl.references import check_symbols, warn_of_lost
@@ -99,8 +99,7 @@ def run(
         for module, level, text in error.log:
             warn(session, module, text, level)
             session.warned += 1
-        advice = advice_for(error.remote) if program.name.startswith("pyovn ") else ""
-        err.write(f"{program.name}: {error.remote}: database connection failed ({error}){advice}\n")
+        err.write(f"{program.name}: {error.remote}: database connection failed ({error})\n")
     except ServerError as error:
         session.warned += 1
         warn(session, "ovsdb_idl", f"transaction error: {json_text(error.error)}")
@@ -206,6 +205,8 @@ def transact(session: Session) -> tuple[Rows, str, int | None]:
             check_symbols(db)
             warn_of_lost(db, session.program.module_name)
             warn_of_settings(db, session.program.module_name)
+            if session.program.check_rows:
+                session.program.check_rows(db)
         except TryAgain:
             if watching:
                 session.client.wait(None)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from pyovn import forward
 from pyovn.cli.ctl.program import Program
 
 TYPE_CHECKING = False
@@ -61,6 +60,3 @@ def run(argv: list[str], env: Mapping[str, str], *, out: Writer, err: Writer, co
     from pyovn.cli.ctl.session import run as run_program
 
     return run_program(PROGRAM, argv, env, out=out, err=err, connect=connect)
-
-
-forward(__name__, main="pyovn.forwards.commands:icnbctl")

@@ -5,7 +5,6 @@ Each module has one family of commands and is loaded when needed.
 
 from __future__ import annotations
 
-from pyovn import forward
 from pyovn.cli.ctl.program import CLUSTER, WAITING, Program
 
 TYPE_CHECKING = False
@@ -127,6 +126,19 @@ def foresee(db: Rows, options: Options, expected: str) -> Foresight:
     return foresight.foresee(db, options, expected)
 
 
+RULE_TABLES = ("ACL", "Logical_Router_Policy", "Mirror_Rule", "QoS")
+
+
+def check_rows(db: Rows) -> None:
+    """Check the rules whose match or action a command line has written."""
+    changed = (row for row in db.changed() if row.table.name in RULE_TABLES)
+    rules = [row for row in changed if row.has_changed("match") or row.has_changed("action")]
+    if rules:
+        from pyovn.cli.nbctl.matches import check_matches
+
+        check_matches(db, rules)
+
+
 def finder_of_shown_names(db: Rows) -> Callable[[str, str], Row | None]:
     from pyovn.cli.nbctl.shown_names import ShownNames
 
@@ -143,6 +155,7 @@ PROGRAM = Program(
     global_options=f"{CLUSTER} {WAITING} preview? json check= outside= well-behaved",
     additions=("preview", "check", "outside", "well-behaved", "fail-on-error"),
     keys=KEYS,
+    check_rows=check_rows,
     root="NB_Global",
     default_remote=default_remote,
     database_variable="OVN_NB_DB",
@@ -158,6 +171,3 @@ def run(argv: list[str], env: Mapping[str, str], *, out: Writer, err: Writer, co
     from pyovn.cli.ctl.session import run as run_program
 
     return run_program(PROGRAM, argv, env, out=out, err=err, connect=connect)
-
-
-forward(__name__, main="pyovn.forwards.commands:nbctl")

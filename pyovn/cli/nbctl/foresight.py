@@ -1,5 +1,5 @@
 """`ovn-nbctl --preview` and `--check`: reads the whole database, and tries the transaction on a copy
-(`cli/why/preview.py`).
+(`cli/answers/preview.py`).
 
 The local `ovn-northd` is asked to do this first, because it has already computed the flows of nearly the same rows. If
 it does not answer, the logical flows are computed in this process.
@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import pyovn
 from pyovn.cli import operations as ops
-from pyovn.cli.client import ServerError
+from pyovn.cli.client import ServerError, Unreachable
 from pyovn.cli.ctl.program import Foresight
 from pyovn.cli.selections import select
 from pyovn.core.json_values import text_of, value_of
@@ -17,10 +17,12 @@ from pyovn.core.role import reach_packages
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Collection
     from typing import Any
 
     from pyovn.cli.ctl.grammar import Options
     from pyovn.cli.ctl.rows import Rows
+    from pyovn.ovsdb.change import Change
 
 STATUS = ("_version", "up", "status", "is_connected", "external_ids")
 """Columns that daemons and cloud systems write constantly and that do not affect packets. A concurrent change to them
@@ -71,10 +73,22 @@ def _by_compiler(db: Rows, trial: dict[str, Any]) -> tuple[str, str] | None:
 def _here(db: Rows, trial: dict[str, Any]) -> tuple[str, str]:
     """Try the transaction in this process. Returns the report and the reason to refuse the commit."""
     reach_packages()
-    from pyovn.cli.nbctl.problems import southbound_rows
-    from pyovn.cli.why.preview import Trial, on_own_copies
+    from pyovn.cli.answers.preview import Trial, on_own_copies
 
-    return on_own_copies(Trial(**trial), lambda prefix, tables: southbound_rows(db, prefix, tables))
+    return on_own_copies(Trial(**trial), lambda prefix, tables: _southbound_rows(db, prefix, tables))
+
+
+def _southbound_rows(db: Rows, mac_prefix: str | None, tables: Collection[str]) -> list[Change]:
+    """Empty if the database cannot be read. The report then says that the hosts were not examined."""
+    from contextlib import closing
+
+    from pyovn.cli.nbctl.problems import connect_southbound, southbound_rows
+
+    try:
+        with closing(connect_southbound(db)) as southbound:
+            return southbound_rows(southbound, mac_prefix, tables)
+    except (Unreachable, ServerError):
+        return []
 
 
 def _unchanged(tables: dict[str, list[Any]]) -> list[Any]:

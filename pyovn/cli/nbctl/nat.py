@@ -165,11 +165,8 @@ def gateway_of(nb: Rows, router: Row, name: str, given: str | None, external: st
         if not port["gateway_chassis"] and not port["ha_chassis_group"]:
             raise CommandError(f"{given} is not a distributed gateway router port.")
         return port.uuid
-    ports = nb.rows("Logical_Router_Port", router["ports"], "gateway_chassis", "ha_chassis_group", "networks")
-    gateways = [port for port in ports if port["gateway_chassis"] or port["ha_chassis_group"]]
-    if len(gateways) < 2:
-        return None
-    if any(is_on_any(external, port["networks"]) for port in gateways):
+    gateways = gateway_ports(nb, router)
+    if len(gateways) < 2 or implied_gateway(gateways, external):
         return None
     raise CommandError(
         f"logical router: {name} has multiple distributed gateway ports and gateway_port can not be determined "
@@ -177,16 +174,29 @@ def gateway_of(nb: Rows, router: Row, name: str, given: str | None, external: st
     )
 
 
+def gateway_ports(nb: Rows, router: Row) -> list[Row]:
+    ports = nb.rows("Logical_Router_Port", router["ports"], "gateway_chassis", "ha_chassis_group", "networks")
+    return [port for port in ports if port["gateway_chassis"] or port["ha_chassis_group"]]
+
+
+def implied_gateway(gateways: list[Row], external: str) -> str | None:
+    """The uuid of the port at which a NAT rule without `gateway_port` applies."""
+    return next((port.uuid for port in gateways if is_on_any(external, port["networks"])), None)
+
+
 def settle(nb: Rows, router: Row, columns: dict[str, Any], *, may_exist: bool) -> bool:
     """Whether the NAT rule exists already, in which case --may-exist updates it. Raises if it conflicts with an
     existing NAT rule.
     """
     own, other = ("logical_ip", "external_ip") if columns["type"] == "snat" else ("external_ip", "logical_ip")
+    gateways = gateway_ports(nb, router)
+    port = columns.get("gateway_port") or implied_gateway(gateways, columns["external_ip"])
     for nat in nb.rows("NAT", router["nat"], *COLUMNS):
         ips = {name: normal_prefix(nat[name]) or nat[name] for name in (own, other)}
         same_kind = nat["type"] == columns["type"] and ips[own] == columns[own]
         same_match = nat["match"] == columns.get("match", "")
-        same_port = nat["gateway_port"] == columns.get("gateway_port")
+        other_port = nat["gateway_port"] or implied_gateway(gateways, ips["external_ip"])
+        same_port = len(gateways) < 2 or other_port == port
         if (
             same_kind
             and ips[other] == columns[other]

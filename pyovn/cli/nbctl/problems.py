@@ -6,30 +6,26 @@ The code of ovn-northd runs in this process on a copy of the database, so the co
 
 from __future__ import annotations
 
-from pyovn import forward
-from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
+from pyovn.cli.client import Target, Unreachable
 from pyovn.cli.ctl.program import Family
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Callable, Collection
 
     from pyovn.catalogue.fault import Fault
     from pyovn.cli.client import Client
     from pyovn.cli.ctl.rows import Rows
+    from pyovn.cli.style import Style
     from pyovn.ovsdb.change import Change
 
 family = Family("Diagnosis commands")
 
 ERROR = "error"
 WARNING = "warning"
+COMMENT = "    # "
 MAX_ALIKE = 3
 """A finding that more rows have is printed once."""
-
-NAMED_SOUTHBOUND = "--sb"
-"""The key that `pyovn problems` and `pyovn preview` add to the environment if their command line names the southbound
-database.
-"""
 
 
 @family.command
@@ -42,20 +38,52 @@ def problems(nb: Rows, *, json: bool = False, fail_on_error: bool = False) -> st
     from pyovn.core.role import reach_packages
 
     reach_packages()
+    southbound = _southbound_of(nb)
+    try:
+        found, has_hosts = examine(nb.client, southbound, nb.notes, is_for_people=not json)
+    finally:
+        if southbound:
+            southbound.close()
+    found = [*of_this_host(nb.ask_controller), *found]
+    if fail_on_error:
+        nb.failure = failure_of(found)
+    if not found and not json:
+        nb.hints.append(lambda: all_clear(has_hosts=has_hosts))
+    return report(found, has_hosts=has_hosts, is_json=json)
+
+
+def _southbound_of(nb: Rows) -> Client | None:
+    """None if `OVN_SB_DB` names no database, and this machine has none."""
+    try:
+        return connect_southbound(nb)
+    except Unreachable:
+        if nb.env.get("OVN_SB_DB"):
+            raise
+        return None
+
+
+def examine(
+    northbound: Client, southbound: Client | None, notes: list[str], *, is_for_people: bool
+) -> tuple[list[ProblemEntry], bool]:
+    """The findings for two databases, and whether the hosts were examined."""
     from pyovn.cli.copies import selected, whole_tables
     from pyovn.diagnostics.tools.problems.faults import HOSTS
-    from pyovn.schemas import nb as northbound
+    from pyovn.schemas import nb
 
-    rows = selected(nb.client, northbound, whole_tables(nb.client, northbound))
-    prefix = next((row.new.options.get("mac_prefix") for row in rows if isinstance(row.new, northbound.NBGlobal)), None)
-    hosts = southbound_rows(nb, prefix, HOSTS, with_silent_hosts=True)
-    found = [*_of_this_host(nb), *examined(rows, hosts, nb.notes, is_for_people=not json)]
+    rows = selected(northbound, nb, whole_tables(northbound, nb))
+    prefix = next((row.new.options.get("mac_prefix") for row in rows if isinstance(row.new, nb.NBGlobal)), None)
+    hosts = southbound_rows(southbound, prefix, HOSTS) if southbound else []
+    if southbound and hosts:
+        hosts += _silent_hosts(southbound)
+    return examined(rows, hosts, notes, is_for_people=is_for_people), bool(hosts)
+
+
+def failure_of(found: list[ProblemEntry]) -> str:
+    """The message of `--fail-on-error`; empty if there is no error."""
+    from pyovn.core.listing import counted
+
     errors = sum(each.severity == ERROR for each in found)
-    if fail_on_error and errors:
-        nb.failure = f"{errors} error{'s' if errors > 1 else ''} found"
-    if not found and not json:
-        nb.hints.append(lambda: all_clear(has_hosts=bool(hosts)))
-    return report(found, has_hosts=bool(hosts), is_json=json)
+    return f"{counted(errors, 'error')} found" if errors else ""
 
 
 def all_clear(*, has_hosts: bool) -> str:
@@ -69,13 +97,22 @@ def all_clear(*, has_hosts: bool) -> str:
     )
 
 
-def report(found: list[ProblemEntry], *, has_hosts: bool, is_json: bool, incomplete: Collection[str] = ()) -> str:
+def report(
+    found: list[ProblemEntry],
+    *,
+    has_hosts: bool,
+    is_json: bool,
+    incomplete: Collection[str] = (),
+    style: Style | None = None,
+) -> str:
     """The output of the command."""
     from json import dumps
 
+    from pyovn.cli.style import PLAIN
+
     found = sorted(found, key=lambda each: each.severity != ERROR)
     if not is_json:
-        return _summary(found)
+        return _summary(found, style or PLAIN)
     return dumps(Summary(found, has_hosts=has_hosts, incomplete=incomplete), default=vars, indent=2) + "\n"
 
 
@@ -159,14 +196,14 @@ def examined(
     return list(map(ProblemEntry, faults_in(rows, southbound_changes, notes, is_for_people=is_for_people)))
 
 
-def _of_this_host(nb: Rows) -> list[ProblemEntry]:
+def of_this_host(ask_controller: Callable[[str], str | None] | None) -> list[ProblemEntry]:
     """The reason why this machine's `ovn-controller` cannot register its chassis, if there is one. The daemon is asked
     directly, because with a duplicate tunnel endpoint it has no southbound row in which to report the fault.
     """
     from pyovn.catalogue.fault import Fault
     from pyovn.core.management import CHASSIS_FAILED, CHASSIS_STATUS, CHASSIS_UNREGISTERED
 
-    status = (nb.ask_controller and nb.ask_controller(CHASSIS_STATUS)) or ""
+    status = (ask_controller and ask_controller(CHASSIS_STATUS)) or ""
     return (
         [ProblemEntry(Fault(f"This host is {status.removeprefix(CHASSIS_FAILED).strip()}"))]
         if status.startswith(CHASSIS_UNREGISTERED)
@@ -174,7 +211,7 @@ def _of_this_host(nb: Rows) -> list[ProblemEntry]:
     )
 
 
-def _summary(found: list[ProblemEntry]) -> str:
+def _summary(found: list[ProblemEntry], style: Style) -> str:
     """The text for people. Findings are alike if they differ only in their row, and in numbers and UUIDs."""
     import re
 
@@ -188,73 +225,63 @@ def _summary(found: list[ProblemEntry]) -> str:
         groups.setdefault((each.severity, each.table, pattern), []).append(each)
     lines = []
     for first, *others in groups.values():
-        lines.append(_lines(first))
+        lines += _lines(first, style)
         if len(others) < MAX_ALIKE:
-            lines += map(_lines, others)
+            lines += (line for each in others for line in _lines(each, style))
         else:
             names = (
                 f"{each.row or ''} in zone {each.zone}".lstrip() if each.zone else each.row or "" for each in others
             )
             rows = some_of(list(dict.fromkeys(names)), MAX_ALIKE)
-            lines.append(f"    # {len(others):,} more like this: {printable(rows)}; --json lists each\n")
-    return "".join(lines)
+            lines += style.fold(
+                COMMENT, f"{len(others):,} more like this: {printable(rows)}; --json lists each", COMMENT
+            )
+    return "".join(f"{line}\n" for line in lines)
 
 
-def _lines(finding: ProblemEntry) -> str:
-    """A problem, and below it the command that fixes it."""
+def _lines(finding: ProblemEntry, style: Style) -> list[str]:
+    """A problem, and below it the command that fixes it. The color of its subject shows the severity."""
+    from pyovn.cli.style import RED, YELLOW
     from pyovn.core.printable import printable
 
-    text = f"zone {finding.zone}: {finding.text}" if finding.zone else finding.text
-    lines = [text]
+    text = printable(f"zone {finding.zone}: {finding.text}" if finding.zone else finding.text)
+    first, *rest = style.fold("", text, "  ")
+    subject, _, _ = first.partition(": ")
+    lines = [style.paint(first, subject, RED if finding.severity == ERROR else YELLOW), *rest]
     if finding.fix:
-        lines.append(f"    {finding.fix}")
-    lines += (f"    # {guess}" for guess in finding.guesses)
-    return "".join(f"{printable(line)}\n" for line in lines)
+        lines.append(printable(f"    {finding.fix}"))
+    for guess in finding.guesses:
+        lines += style.fold(COMMENT, printable(guess), COMMENT)
+    return lines
 
 
-def southbound_rows(
-    nb: Rows, mac_prefix: str | None, tables: Collection[str], *, with_silent_hosts: bool = False
-) -> list[Change]:
-    """The rows of these southbound tables. Empty if the southbound database is unreachable, or belongs to another
-    northbound database. Raises `CommandError` instead if `--sb` names the database of another network.
-    `with_silent_hosts` adds the `SilentHost`s.
-    """
+def connect_southbound(nb: Rows) -> Client:
+    """Connect to the southbound database of `OVN_SB_DB` or of this machine, with the TLS options of `ovn-nbctl`."""
+    from pyovn.core.paths import default_sb_db
+
+    assert nb.connect is not None
+    remote = default_sb_db(nb.env)
+    return nb.connect(Target(remote, "OVN_Southbound", leader_only=False, must_be_current=True, tls=dict(nb.tls)))
+
+
+def southbound_rows(southbound: Client, mac_prefix: str | None, tables: Collection[str]) -> list[Change]:
+    """The rows of these tables. Empty if the database belongs to another northbound database."""
     from pyovn.cli.copies import selected, whole_tables
-    from pyovn.cli.why.servers import fetch_through
-    from pyovn.diagnostics.model.network.errors import Unclear
-    from pyovn.diagnostics.model.network.releases import require_one_network
     from pyovn.ovsdb.foreign import Origin
     from pyovn.schemas import sb
 
-    remote = nb.env.get("OVN_SB_DB") or f"unix:{nb.env.get('OVN_RUNDIR') or '/var/run/ovn'}/ovnsb_db.sock"
-    assert nb.connect is not None
-    try:
-        client = nb.connect(Target(remote, sb.SCHEMA, leader_only=False, must_be_current=True, tls=dict(nb.tls)))
-    except Unreachable:
-        return []
-    try:
-        if NAMED_SOUTHBOUND in nb.env:
-            require_one_network(fetch_through(nb.client, nb.schema.name), fetch_through(client, sb.SCHEMA))
-        by_table = selected(
-            client, sb, [each for each in whole_tables(client, sb) if each[0] in ("SB_Global", *tables)]
-        )
-        silent = _silent_hosts(client) if with_silent_hosts else []
-    except (Unreachable, ServerError):
-        return []
-    except Unclear as error:
-        raise CommandError(str(error)) from None
-    finally:
-        client.close()
+    selections = [each for each in whole_tables(southbound, sb) if each[0] in ("SB_Global", *tables)]
+    by_table = selected(southbound, sb, selections)
     # Check that the two databases belong together: ovn-northd writes the same generated `mac_prefix` to both.
     if any(isinstance(row.new, sb.SBGlobal) and row.new.options.get("mac_prefix") != mac_prefix for row in by_table):
         return []
     rows = [row for row in by_table if row.table.__table__ in tables]
-    return rows and rows + [row for row in by_table if row.table is Origin] + silent
+    return rows and rows + [row for row in by_table if row.table is Origin]
 
 
 def _silent_hosts(southbound: Client) -> list[Change]:
     """The insertion of a `SilentHost` for each chassis that is known to have no session."""
-    from pyovn.cli.why.servers import fetch_through
+    from pyovn.cli.served_database import fetch_through
     from pyovn.diagnostics.model.network.liveness import silent
     from pyovn.diagnostics.model.network.view import ReadNetwork
     from pyovn.northd.problems.hosts import SilentHost
@@ -267,6 +294,3 @@ def _silent_hosts(southbound: Client) -> list[Change]:
         Change(SilentHost, Ref(name), None, SilentHost(Ref(name), name=name))
         for name in sorted(silent(ReadNetwork(fetch, fetch)))
     ]
-
-
-forward(__name__, HOSTS="pyovn.diagnostics.tools.problems.faults:HOSTS")

@@ -30,7 +30,7 @@ class ShownNames:
         from pyovn.core.role import reach_packages
 
         reach_packages()
-        from pyovn.cli.why.servers import fetch_through
+        from pyovn.cli.served_database import fetch_through
         from pyovn.core.listing import some_of
         from pyovn.core.printable import printable
         from pyovn.diagnostics.model.endpoints import directory

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ofctl.client import ERROR_TYPE, NoCommonVersion, OpenFlowClient
+from pyovn.core.file_text import text_of
 from pyovn.core.value import Value, replace
 from pyovn.openflow.message_registry import FORMS, Printing, decode, encode
 from pyovn.openflow.messages.session import FlowModTableId, SetFlowFormat
@@ -106,8 +107,7 @@ class OfctlCall:
             self.world.err(f"{module}|{level}|{text}\n")
 
     def text(self, name: str) -> str:
-        """Read a file as UTF-8, without a byte order mark."""
-        return self.world.read(name).decode(errors="replace").removeprefix("\ufeff")
+        return text_of(self.world.read(name))
 
     def connect(self, usable: int = ANY_FORMAT, suffix: str = "mgmt") -> OpenFlowClient:
         """Open a session in an OpenFlow version that supports one of the flow formats in the bit mask `usable`."""

@@ -22,6 +22,8 @@ def dump_tlv_map(call: OfctlCall) -> None:
 
 def parse_mappings(text: str) -> tuple[TlvMapping, ...]:
     """Parse `{class=0xffff,type=0,len=4}->tun_metadata0,…`."""
+    if not text.strip():
+        return ()
     mappings = []
     for part in text.replace(" ", "").removeprefix("{").split(",{"):
         option, _, index = part.partition("}->tun_metadata")

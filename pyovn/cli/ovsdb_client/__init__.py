@@ -4,7 +4,3 @@
 These functions work on JSON and need no built-in schema, so they work with any database. A server's error becomes a
 `CommandError`.
 """
-
-from pyovn import forward
-
-forward(__name__, main="pyovn.programs.ovsdb_client:main")

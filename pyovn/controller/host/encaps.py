@@ -16,10 +16,9 @@ from pyovn.controller.host.settings import (
     integration_bridge,
     is_true,
     setting,
-    shares_tunnels,
     transport_zones,
 )
-from pyovn.controller.network import is_encrypted, network_option
+from pyovn.controller.network import is_encrypted, network_option, shares_tunnels
 from pyovn.logical.hosts import best_type, share_zone
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
 from pyovn.query import Engine, each, index, query

@@ -9,7 +9,8 @@ A conntrack zone outlives its user, the port or datapath that it is assigned to,
   now be empty or an old backup. ovn-northd has yet to correct the rows, so the zone is kept for `GRACE_S`. That time
   does not run while `is_uncompiled` shows that ovn-northd has not acted yet.
 
-The connections of load balancers and ACLs that disappear at the same time are kept too. Other flushes do not wait.
+The connections of load balancers, NAT rules and ACLs that disappear at the same time are kept too. Other flushes do not
+wait.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from pyovn.controller.host.settings import chassis_name
+from pyovn.controller.host.translations import Translation
 from pyovn.controller.host.udp_backends import UdpBackend
 from pyovn.controller.network import network_option
 from pyovn.core.machine import NEVER
@@ -27,8 +29,8 @@ from pyovn.schemas.sb_settings import GlobalOptions, HAChassisIds
 
 GRACE_S = 20.0
 """Seconds to postpone a flush: enough for ovn-northd's longest pause between connection attempts, plus one full run."""
-Ended = CtFlush | UdpBackend
-"""Connections to flush. Those of a UDP backend are determined only when the flush is due."""
+Ended = CtFlush | UdpBackend | Translation
+"""Connections to flush. Those of a UDP backend or a NAT rule are determined only when the flush is due."""
 
 
 @query
@@ -96,7 +98,7 @@ class Grace:
     def flushes(self, gained: Collection[Ended], lost: Collection[Ended]) -> list[Ended]:
         """Return the connections to flush now.
 
-        `gained` and `lost` are the changes to the connections that load balancers and ACLs allow.
+        `gained` and `lost` are the changes to the connections that load balancers, NAT rules and ACLs allow.
         """
         for flush in gained:
             self._flushes.pop(flush, None)

@@ -146,12 +146,6 @@ def encap_ips(db: Engine) -> tuple[str, ...]:
 
 
 @query
-def shares_tunnels(db: Engine) -> bool:
-    """Whether one tunnel per type leads to all other hosts (`ovn-enable-flow-based-tunnels`)."""
-    return is_on(db, HostIds.ovn_enable_flow_based_tunnels)
-
-
-@query
 def bridge_mappings(db: Engine) -> tuple[tuple[str, str], ...]:
     """The (physical network, bridge) pairs in `ovn-bridge-mappings`."""
     return parse_bridge_mappings(setting(db, HostIds.ovn_bridge_mappings))

@@ -6,17 +6,13 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.facts import Allocators
-from pyovn.core.value import replace
 from pyovn.openflow import ports
 from pyovn.openflow.fields import FIELDS
 from pyovn.openflow.message import Band, Bucket, GroupCommand, GroupMod, GroupType, MeterCommand, MeterFlag, MeterMod
-from pyovn.openflow.messages.groups import BUCKET_LAST
 from pyovn.query import Engine, each
 from pyovn.schemas import sb
 
 DROP = 1
-MAX_BUCKETS = 256
-"""The maximum number of buckets per message, because an OpenFlow message is limited to 64 KB."""
 
 
 def group_mod(allocators: Allocators, number: int) -> GroupMod:
@@ -33,14 +29,6 @@ def group_mod(allocators: Allocators, number: int) -> GroupMod:
     return GroupMod(
         GroupCommand.ADD, number, GroupType.SELECT, tuple(buckets), selection_method=method, selection_fields=fields
     )
-
-
-def in_parts(group: GroupMod) -> Iterator[GroupMod]:
-    """Split a group mod into messages of at most `MAX_BUCKETS` buckets."""
-    yield replace(group, buckets=group.buckets[:MAX_BUCKETS])
-    for at in range(MAX_BUCKETS, len(group.buckets), MAX_BUCKETS):
-        buckets = group.buckets[at : at + MAX_BUCKETS]
-        yield GroupMod(GroupCommand.INSERT_BUCKET, group.group_id, group.type, buckets, BUCKET_LAST)
 
 
 def meter_mod(db: Engine, allocators: Allocators, number: int) -> MeterMod:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pyovn.controller.host.settings import chassis_name
 from pyovn.logical.templates import expand_templates, template_names
+from pyovn.logical.user_rules import DROPS_WITHIN
 from pyovn.query import Engine, query
 from pyovn.schemas import sb
 
@@ -24,3 +25,9 @@ def expand_variables(db: Engine, text: str) -> str:
         return text
     values = {name: template_variable(db, name) for name in template_names(text)}
     return expand_templates(text, {name: value for name, value in values.items() if value is not None})
+
+
+def text_with_sets(db: Engine, row: sb.LogicalFlow) -> str:
+    """A text that names all address sets and port groups which this host may need for a flow."""
+    match = expand_variables(db, row.match)
+    return f"{match} {row.tags[DROPS_WITHIN]}" if DROPS_WITHIN in row.tags else match

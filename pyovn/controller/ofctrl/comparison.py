@@ -8,21 +8,13 @@ from __future__ import annotations
 
 from pyovn.controller.ofctrl.desired import Content, content_of
 from pyovn.controller.ofctrl.installed import OpenFlowSession
+from pyovn.controller.ofctrl.survey import LEARNED
 from pyovn.controller.rule import RuleKey
-from pyovn.logical.tables import Table
 from pyovn.openflow.action import Action, Actions, Clone, DecTtl
 from pyovn.openflow.channel import Channel
 from pyovn.openflow.messages.flow_stats import FlowStats, FlowStatsReply, FlowStatsRequest, format_flow_stats
 from pyovn.openflow.text.match_text import format_match
 
-LEARNED = (
-    Table.CHECK_LB_HAIRPIN_REPLY,
-    Table.ECMP_NEXT_HOP_MAC,
-    Table.ECMP_NEXT_HOP,
-    Table.CHECK_LB_AFFINITY,
-    Table.GET_REMOTE_FDB,
-)
-"""The tables to which the switch adds flows by `learn` actions."""
 MAX_TEXT = 1000
 """The number of characters of a flow that are reported."""
 

@@ -14,6 +14,7 @@ after update 6, a load balancer gets a new backend, so that its flow needs group
 
 A group or meter is installed with the first flow that uses it, and deleted with the last. Meters are sent outside the
 bundle. A large bundle is sent over several iterations of the event loop, so that packets are answered in between.
+While the switch is behind, changes collect for one update. So a flood of small ones cannot queue up before a new rule.
 
 A new session first reads the installed flows (`survey.py`). Its first bundle adds the missing ones and deletes the
 obsolete ones, so a restart of ovn-controller loses no packets. If they cannot be read, it replaces them all. A bundle
@@ -34,7 +35,6 @@ from itertools import chain, islice
 from typing import NamedTuple
 
 from pyovn.controller.facts import SwitchFeatures
-from pyovn.controller.lflow.groups import in_parts
 from pyovn.controller.ofctrl.desired import Content, Desired, content_of, contents_of, take_changed, update
 from pyovn.controller.ofctrl.extensions import ExtensionTrial, obeys
 from pyovn.controller.ofctrl.survey import Survey
@@ -47,6 +47,7 @@ from pyovn.core.machine import NEVER
 from pyovn.core.value import replace
 from pyovn.openflow.action import DELETE_LEARNED, Actions, Clone, Controller, Ct, Group, Learn, Meter, WriteActions
 from pyovn.openflow.connection import Channel, StreamChannel
+from pyovn.openflow.large_groups import in_parts
 from pyovn.openflow.message import (
     ALL_GROUPS,
     ALL_TABLES,
@@ -92,6 +93,8 @@ RETRY_S = 1.0
 """The delay before a bundle that was refused is sent again; it doubles each time."""
 RETRY_MAX_S = 32.0
 FLOWS_A_TURN = 1000
+MAX_UNCONFIRMED = 2
+"""The number of updates that may wait for their confirmation."""
 OPTION = TlvMapping(GENEVE_CLASS, GENEVE_TYPE, 4, 0)
 
 
@@ -168,6 +171,8 @@ class OpenFlowSession:
         self._epoch = 0
         self._update_number = 0
         """The number of the last update that was sent completely."""
+        self._promised = 0
+        """The highest number from `mark`. That update must be confirmed, even if it turns out to change no flow."""
         self._barriers: dict[int, int] = {}
         """The update that each unanswered barrier confirms, by transaction id."""
         self._unconfirmed: dict[int, Bundled] = {}
@@ -279,9 +284,10 @@ class OpenFlowSession:
 
         They are installed once `confirmed` reaches this number.
         """
-        if self.phase is Phase.SYNCED and not self.is_sending:
+        if self.phase is Phase.SYNCED and not self.is_sending and not self._has_changes():
             return self._update_number
-        return self._update_number + 1
+        self._promised = self._update_number + 1
+        return self._promised
 
     def resend_all(self) -> None:
         """Replace all installed flows."""
@@ -416,10 +422,16 @@ class OpenFlowSession:
                 return self._replace(None)
         elif self.phase is Phase.SURVEY and self._survey is not None:
             return self._update_after_survey(self._survey)
-        elif self.phase is Phase.SYNCED:
-            if self.desired.changed or self._must_repeat or self._has_flushes():
-                return self._update()
+        elif self.phase is Phase.SYNCED and self._has_changes() and len(self._barriers) < MAX_UNCONFIRMED:
+            return self._update()
         return None
+
+    def _has_changes(self) -> bool:
+        return bool(self.desired.changed) or self._must_repeat or self._must_confirm()
+
+    def _must_confirm(self) -> bool:
+        """Whether the next update needs a barrier even if it changes no flow."""
+        return self._promised > self._update_number or self._has_flushes()
 
     def _has_flushes(self) -> bool:
         """Whether any request to flush connections or a zone has yet to be sent."""
@@ -580,6 +592,7 @@ class OpenFlowSession:
             clear = FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), GroupMod(GroupCommand.DELETE, ALL_GROUPS)
             return self._commit(clear, wanted, lambda change: True)
 
+        survey.judge_learned_flows()
         log.debug("sending the differences instead of clearing all flows")
         log.info(
             "%d of %d flows are missing in the switch, and %d are obsolete",
@@ -615,14 +628,11 @@ class OpenFlowSession:
         sent_before = self.sent
         remaining = iter(changes)
         bundled: Bundled = {}
-        must_confirm = self._is_replacing
         self._bundle_all(first, bundled)
         while batch := list(islice(remaining, FLOWS_A_TURN)):
             needed = list(filter(is_needed, batch))
             self._send_batch(batch, needed, bundled, survey)
             if len(batch) == FLOWS_A_TURN:
-                # `mark` has returned a number for this update, so it must be confirmed even if no flow differs.
-                must_confirm = True
                 yield
 
         groups = self._take_unused(self._group_uses, Resource.GROUP)
@@ -637,7 +647,7 @@ class OpenFlowSession:
         for number in meters:
             self._drop_meter(number)
 
-        needs_barrier = must_confirm or self.sent != sent_before or self._has_flushes()
+        needs_barrier = self._is_replacing or self.sent != sent_before or self._must_confirm()
         if self.phase is Phase.SYNCED and needs_barrier:
             self._finish_update()
 

@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 from pyovn.controller.addresses import ip_number
 from pyovn.controller.host.interfaces import EVERYBODY, TUNNELS_TO, VTEP, Tunnel
-from pyovn.controller.host.settings import encap_ips, shares_tunnels
+from pyovn.controller.host.settings import encap_ips
+from pyovn.controller.network import shares_tunnels
 from pyovn.controller.rule import Rule, bits, move, put, resubmit
 from pyovn.controller.tables import FLAGS, INPORT, OUTPORT, TUNNEL_PORT, LogicalFlag, OFTable
 from pyovn.logical.hosts import TUNNEL_TYPES

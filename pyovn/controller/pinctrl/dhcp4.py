@@ -25,6 +25,7 @@ PAD = 0
 END = 255
 REQUESTED_ADDRESS = 50
 MESSAGE_TYPE = 53
+SERVER_ID = 54
 BOOTFILE = 67
 IPXE = 175
 OF_A_LEASE = {1, 51, 58, 59}
@@ -141,11 +142,11 @@ def _build(frame: bytes, message: Message, kind: int, offer: Offer) -> bytes:
     """Build the reply on the client's Ethernet and IP headers; the flow sets the server's addresses and ports."""
     ip = message.ip
     at = message.at
-    # A NAK has none of the configured options, and the reply to a DHCPINFORM has no lease times or netmask (RFC 2131
-    # 4.3.5).
+    # A NAK has only the server's identifier, and the reply to a DHCPINFORM has no lease times or netmask (RFC 2131,
+    # table 3 and 4.3.5).
     given = tuple(offer.options)
     if kind == NAK:
-        given = ()
+        given = tuple((code, value) for code, value in given if code == SERVER_ID)
     elif message.kind == INFORM:
         given = tuple((code, value) for code, value in given if code not in OF_A_LEASE)
     by_code = dict(given)

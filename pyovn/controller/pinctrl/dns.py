@@ -21,7 +21,8 @@ ANY = 255
 INTERNET = b"\0\x01"
 HEADER = 12
 RESPONSE = 0x80
-REFUSED = 5
+AUTHORITATIVE = 0x04
+RECURSION_AVAILABLE = 0x80
 LIFETIME_S = 3600
 
 QUERIES = counter("dns_query_total")
@@ -29,7 +30,7 @@ INVALID = counter("dns_error_parse_failure")
 ANSWERED = counter("dns_response_sent")
 KNOWN = counter("dns_cache_hit")
 UNKNOWN = counter("dns_cache_miss")
-REFUSALS = counter("dns_unsupported_ovn_owned")
+EMPTY = counter("dns_unsupported_ovn_owned")
 BY_TYPE = {
     kind: counter(f"dns_query_type_{name}") for kind, name in ((A, "a"), (AAAA, "aaaa"), (POINTER, "ptr"), (ANY, "any"))
 }
@@ -107,11 +108,13 @@ def answer(db: Engine, datapath: int, frame: bytes) -> bytes | None:
     answers = [_record(question, kind, data) for record in records for kind, data in _data(record.value, question.type)]
     if not answers and not any(record.is_owned for record in records):
         return None
-    # Upstream refuses a query for a missing address family. Other types get an empty reply, which clients accept.
-    refused = not answers and question.type in (A, AAAA)
     ANSWERED.count += 1
-    REFUSALS.count += refused
-    flags = bytes((question.header[2] | RESPONSE, REFUSED if refused else 0))
+    if answers:
+        flags = bytes((question.header[2] | RESPONSE, 0))
+    else:
+        # The name exists without this type (RFC 2308, 2.2). glibc needs both flags. musl fails on a REFUSED.
+        EMPTY.count += question.type in (A, AAAA)
+        flags = bytes((question.header[2] | RESPONSE | AUTHORITATIVE, RECURSION_AVAILABLE))
     counts = b"\0\x01" + len(answers).to_bytes(2, "big") + bytes(4)
     header = question.header[:2] + flags + counts
     return with_udp_payload(frame, question.ip, header + question.text + b"".join(answers))

@@ -134,13 +134,29 @@ def learning_operations(
     db: Engine, waiting: Iterable[LearnedEntry], wall_ms: int, postpone: Postpone
 ) -> Iterator[Operation]:
     """The operations for learned entries; none for rows that exist already."""
-    for entry in waiting:
+    for entry in _latest_of_each_row(waiting):
         if isinstance(entry, Neighbor):
             yield from _neighbor_row(db, entry, wall_ms)
         elif isinstance(entry, FdbEntry):
             yield from _station_row(db, entry, wall_ms)
         else:
             yield from _virtual_row(db, entry, wall_ms, postpone)
+
+
+def _latest_of_each_row(waiting: Iterable[LearnedEntry]) -> Iterable[LearnedEntry]:
+    """The server would refuse a transaction that inserts the same row twice."""
+    latest: dict[tuple[object, ...], LearnedEntry] = {}
+    for entry in waiting:
+        if isinstance(entry, Neighbor):
+            row = entry.datapath, entry.port, entry.ip
+            earlier = latest.get(row)
+            is_new = entry.is_new or (isinstance(earlier, Neighbor) and earlier.is_new)
+            latest[row] = entry._replace(is_new=is_new)
+        elif isinstance(entry, FdbEntry):
+            latest[entry.datapath, entry.mac] = entry
+        else:
+            latest[entry.datapath, entry.port] = entry
+    return latest.values()
 
 
 def find_neighbor(db: Engine, logical_port: str, ip: str) -> sb.MACBinding | None:

@@ -92,10 +92,12 @@ class PrefixClient(Struct):
         self._go_on(now)
         if self.state is State.HAVING:
             return None
-        self.began = self.began if self.tries else now
+        if not self.tries:
+            # Retransmissions keep the transaction id (RFC 8415 16.1).
+            self.began = now
+            self.transaction = crc32(f"{self.mac} {self.number} {now} {self.state}".encode()).to_bytes(4, "big")[1:]
         self.tries += 1
         self.due = min(now + min(FIRST_S * 2 ** min(self.tries - 1, 9), MAX_S), self._expiry())
-        self.transaction = crc32(f"{self.mac} {self.number} {now} {self.tries}".encode()).to_bytes(4, "big")[1:]
         options = format_option(CLIENT_ID, LINK_LAYER_DUID + self.mac.to_bytes(6, "big"))
         options += format_option(SERVER_ID, self.server) if self.server else b""
         options += format_option(PREFIXES, self.number.to_bytes(4, "big") + bytes(8) + self._wanted())

@@ -24,14 +24,16 @@ _CONNECTION_NUMBER = re.compile(r"(?<=[\d\]]):[3-6]\d{4}(?=: )|(?<=unix)#\d+")
 
 Lower ports are those of servers, which tell two databases on one machine apart.
 """
+_UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
 class LogRate:
     """Rate-limits one log destination.
 
-    - Packets can cause any text, so their messages are of one kind if they have the same format.
-    - Other messages are of one kind if they have the same text. Such a message repeats while a fault lasts, and tells
-      nothing new. So after a period in which it exceeded the limit, it is written only once.
+    - Packets can cause any text, so their messages are of one kind if they have the same format. So are those
+      with the attribute `quotes_rows`, because packets can create rows.
+    - Other messages are of one kind if they have the same text, apart from UUIDs. Such a message repeats while a fault
+      lasts, and tells nothing new. So after a period in which it exceeded the limit, it is written only once.
     - A rare message of the same module may mean that the fault has ended, as "connected" does. A few further lines are
       then written, so that the next fault shows.
     """
@@ -48,12 +50,15 @@ class LogRate:
             return True
         if module == PACKET_MODULE:
             return self._admits_packet(hash(record.msg), record)
+        if hasattr(record, "quotes_rows"):
+            return self._admits_text(module, hash(record.msg), record)
         try:
             text = record.getMessage()
         except (TypeError, ValueError):
             # The handler reports arguments that do not fit the format.
             return True
-        return self._admits_text(module, hash(_CONNECTION_NUMBER.sub("", text)), record)
+        kind = _UUID.sub("", _CONNECTION_NUMBER.sub("", text))
+        return self._admits_text(module, hash(kind), record)
 
     def _admits_packet(self, kind: int, record: logging.LogRecord) -> bool:
         is_admitted = self._packets.admits(kind, record)

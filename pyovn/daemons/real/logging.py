@@ -25,6 +25,7 @@ from pyovn.daemons.real.log_rate import LogRate
 from pyovn.daemons.real.log_writer import Deferring, LogWriter
 from pyovn.daemons.real.syslog import DAEMON_FACILITY, SYSTEM_SOCKET, TARGET_PATTERN, Receiver, Syslog
 from pyovn.daemons.real.vlog_modules import MODULES
+from pyovn.runtime.io.log_files import open_log
 
 LEVELS = {
     "off": logging.CRITICAL + 10,
@@ -141,7 +142,7 @@ class LogFile(Deferring, logging.handlers.RotatingFileHandler):
             super().handleError(record)
 
     def _open(self) -> TextIOWrapper:
-        stream = super()._open()
+        stream = open_log(self.baseFilename)
         if self._log.traces >= 0:
             os.dup2(stream.fileno(), self._log.traces, inheritable=False)
         return stream

@@ -20,9 +20,10 @@ from typing import Any
 
 from pyovn.cli import without_effect
 from pyovn.cli.getopt import OptionError
-from pyovn.cli.options import COMMON, DAEMON, LOGGING, TLS, Option, Options, parse_options
+from pyovn.cli.options import COMMON, DAEMON, LOGGING, TLS, Option, Options, parse_options, shown
 from pyovn.cli.version import version_text
 from pyovn.core.budget import Budget
+from pyovn.core.file_text import text_of
 from pyovn.core.loop import Task
 from pyovn.core.machine import Machine
 from pyovn.core.management import CommandError, Later
@@ -42,6 +43,7 @@ from pyovn.daemons.real.vlog_commands import offer_log_commands
 from pyovn.openflow.versions import OF15
 from pyovn.ovsdb.protocol.reconnect import Reconnect
 from pyovn.ovsdb.row import tables_for
+from pyovn.ovsdb.storage.group_commit import InBackground
 from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.io.loop import Drive, Loop
 from pyovn.runtime.io.network import Network
@@ -120,6 +122,21 @@ class Process(DaemonProcess):
         offer_stopwatches(self.commands, (whole, *parts))
         self.loop.add(TimedTask(task, whole))
 
+    def background(self) -> InBackground | None:
+        # A recording cannot replay the timing of a thread.
+        if self.loop.recorder is not None or self.loop.player is not None:
+            return None
+        from concurrent.futures import Future, ThreadPoolExecutor
+
+        thread = ThreadPoolExecutor(1, "sync")
+
+        def start(call: Callable[[], None]) -> Future[None]:
+            future = thread.submit(call)
+            future.add_done_callback(lambda _: self.loop.post(lambda: None))
+            return future
+
+        return start
+
     def switch_session(self) -> SwitchSession:
         """Create an OpenFlow session. The OpenFlow modules are imported here, because few daemons need them."""
         from pyovn.openflow.connection import READ_SIZE, Connection
@@ -129,8 +146,8 @@ class Process(DaemonProcess):
         return session
 
     def read_text(self, path: str) -> str:
-        with open(path, encoding="utf-8-sig", errors="replace") as file:
-            return file.read()
+        with open(path, "rb") as file:
+            return text_of(file.read())
 
     def is_running(self, name: str) -> bool:
         try:
@@ -447,13 +464,6 @@ def _line(option: Option) -> str:
     """The --help line of an option."""
     front = f"  {shown(option)}"
     return f"{front:<{HELP_AT}}{option.help}" if len(front) < HELP_AT - 1 else f"{front}\n{'':<{HELP_AT}}{option.help}"
-
-
-def shown(option: Option) -> str:
-    """An option as it is typed on the command line."""
-    argument = {"no": "", "required": f"={option.metavar}", "optional": f"[={option.metavar}]"}[option.argument]
-    short = f"-{option.short}, " if option.short else ""
-    return f"{short}--{option.name}{argument}"
 
 
 def _refuse(name: str, text: str) -> int:

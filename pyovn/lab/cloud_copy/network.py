@@ -634,7 +634,7 @@ class CloudCopy(Network):
                 f"ovs-vsctl set open_vswitch . external_ids:ovn-remote=tcp:{CENTRAL_ADDRESS}:{SOUTHBOUND_PORT}",
             )
         for node in self.nodes.values():
-            node.agent_bell()
+            node.ovn_controller.ring()
         self.progress("flows")
         with self._waiting():
             self.settle()

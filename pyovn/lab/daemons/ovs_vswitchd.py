@@ -243,7 +243,8 @@ class Vswitchd(LabDaemon[Switch]):
             device.master = receive
         self._opened[name] = device
         device.changed[:] = [partial(self._notify, name, device)]
-        self.receive(name, DeviceOpened(device.stack.mac, device.mtu, device.index, device.up))
+        has_carrier = device.up and device.link.up
+        self.receive(name, DeviceOpened(device.stack.mac, device.mtu, device.index, device.up, has_carrier))
 
     def add_internal_device(self, interface: str, device: Guest) -> None:
         """Make a device that of an internal port, in place of any earlier one."""

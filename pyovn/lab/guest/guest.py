@@ -6,16 +6,15 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple, TypeVar
 
 from pyovn.lab.guest.connections import answering
+from pyovn.lab.guest.device import Device
 from pyovn.lab.guest.dhcp4 import Dhcp4Client, State
 from pyovn.lab.guest.dhcp6 import Dhcp6Client
 from pyovn.lab.guest.echo import LINGER_S, Ping
 from pyovn.lab.guest.packets import Address, address
-from pyovn.lab.guest.released import Dhcp, ReleasedGuest
 from pyovn.lab.guest.resolver import ADDRESSES, Lookup
 from pyovn.lab.guest.routing import Interface
 from pyovn.lab.guest.tcp import TcpSocket
 from pyovn.lab.guest.udp import Datagram, Socket
-from pyovn.lab.ping import Options, RunningPing
 from pyovn.packet import dns
 
 Client = TypeVar("Client", Dhcp4Client, Dhcp6Client)
@@ -47,7 +46,7 @@ class Hop(NamedTuple):
     """The time to live of the answer."""
 
 
-class Guest(ReleasedGuest):
+class Guest(Device):
     """A network device with its stack: that of a VM, of a container or of the host itself."""
 
     name_servers: tuple[Address, ...] = ()
@@ -80,15 +79,6 @@ class Guest(ReleasedGuest):
         ping.started = self.world.now
         self.stack.pings[len(self.stack.pings) + 1] = ping
         self.wake()
-
-    def start_ping(self, options: Options, now: float | None = None) -> RunningPing:
-        """Start a ping in the background, at the time `now` or at once."""
-        ping = Ping(
-            address(options.destination), options.count, options.interval, options.linger, options.ttl, options.size
-        )
-        self.begin_ping(ping)
-        ping.started = ping.started if now is None else now
-        return RunningPing(options, ping)
 
     def tcp_connect(self, destination: str, port: int, data: bytes = b"", *, timeout: float = CONNECT_S) -> TcpSocket:
         """Connect, send `data` if there is any, and wait for the peer to close.
@@ -151,23 +141,19 @@ class Guest(ReleasedGuest):
         """Serve a UDP port. `answer` returns the reply to a datagram, or None to send no reply."""
         self.stack.udp.open(port, answer)
 
-    @property
-    def dhcp(self) -> Dhcp:
-        """A callable that obtains an IPv4 address by DHCP.
-
-        It returns the address, or None after a minute without an answer.
-        """
-        return Dhcp(lambda: self.run_dhcp(self.start_dhcp()).address, self.stack.leases.v4)
+    def dhcp(self) -> Interface | None:
+        """Obtain an IPv4 address by DHCP. Returns None after a minute without an answer."""
+        return self.run_dhcp(self.start_dhcp()).address
 
     def dhcp6(self) -> Interface | None:
         """Obtain an IPv6 address by DHCPv6. Returns None if no server grants an address."""
         return self.run_dhcp(self.start_dhcp6()).address
 
-    def start_dhcp(self, now: float | None = None) -> Dhcp4Client:
-        """Set the device up, and start the DHCPv4 client, at the time `now` or at once."""
+    def start_dhcp(self) -> Dhcp4Client:
+        """Set the device up, and start the DHCPv4 client."""
         self.up = True
         xid = int.from_bytes(self.name.encode()[-4:], "big")
-        client = self.stack.leases.v4 = Dhcp4Client(self.stack.mac, xid, self.world.now if now is None else now)
+        client = self.stack.leases.v4 = Dhcp4Client(self.stack.mac, xid, self.world.now)
         self.wake()
         return client
 

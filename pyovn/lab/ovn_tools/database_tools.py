@@ -1,29 +1,23 @@
-"""`ovsdb-client`, `ovsdb-tool`, `pyovn graph` and `pyovn undo` on the databases and files of a node."""
+"""`ovsdb-client` and `ovsdb-tool` on the databases and files of a node."""
 
 from __future__ import annotations
 
-from contextlib import ExitStack, closing
+from contextlib import ExitStack
 from posixpath import basename
-from types import ModuleType
 
 from pyovn import schemas
-from pyovn.cli import nbctl, sbctl, vsctl
 from pyovn.cli import ovsdb_tool as tool
+from pyovn.cli import vsctl
 from pyovn.cli.client import ServerError
-from pyovn.cli.options import COMMON, parse_options
+from pyovn.cli.options import parse_options
 from pyovn.cli.ovsdb_client.job import Asked, ClientConsole, OnNotification
 from pyovn.cli.ovsdb_client.program import OPTIONS, carry_out, command_of, refusal, usage
 from pyovn.core.number import whole_number
 from pyovn.lab.databases import PLACES, LabClient
-from pyovn.lab.node import Node
-from pyovn.lab.ovn_tools.database_files import is_file, read_database, stored
+from pyovn.lab.ovn_tools.database_files import stored
 from pyovn.lab.ovn_tools.run import NodeRun, outcome_of
 from pyovn.lab.unix.shell.arguments import ToolError
 from pyovn.lab.unix.shell.jobs import Job
-from pyovn.ovsdb.client.local import Local
-from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.storage.database_file import load
-from pyovn.schemas import nb, sb
 
 FIXED = "the databases of simulated daemons keep their schemas"
 HINT = "ovsdb-client: runs in the background; `fg` stops it and shows the changes\n"
@@ -101,56 +95,3 @@ def ovsdb_tool(run: NodeRun) -> int:
         given.last("election-timer", ""),
     )
     return tool.run(["help"] if "help" in given else given.operands, invocation, run.err)
-
-
-def graph(run: NodeRun) -> int:
-    """`pyovn graph`: draw the network."""
-    # Imported late, because most networks never need it.
-    from pyovn.cli import graph as command
-
-    options = parse_options(run.words, (*COMMON, *command.OPTIONS))
-    if "help" in options:
-        run.out.write(
-            f"usage: {command.NAME} [--nb=REMOTE|FILE] [--sb=REMOTE|FILE] [-o FILE.svg] [{'|'.join(command.PARTS)}]\n"
-        )
-        return 0
-    northbound = options.last("nb", nbctl.default_remote(run.env))
-    southbound = options.last("sb", "" if is_file(northbound) else sbctl.default_remote(run.env))
-    with ExitStack() as opened:
-        places = [(nb, northbound), (sb, southbound)] if southbound else [(nb, northbound)]
-        stores = [opened.enter_context(closing(_store(run.node, *place))) for place in places]
-        image = command.drawn(stores, options, run.err)
-    file = options.last("output", "-")
-    if file == "-":
-        run.out.write(image)
-    else:
-        run.node.shell.files.write(file, image)
-    return 0
-
-
-def _store(node: Node, module: ModuleType, where: str) -> Local:
-    return (
-        read_database(node, module, where)
-        if is_file(where)
-        else Local(node.reach(where, module.SCHEMA).named(module.SCHEMA))
-    )
-
-
-def undo(run: NodeRun) -> int:
-    """`pyovn undo`: list or revert commits."""
-    from pyovn.cli import undo as command
-
-    options = parse_options(run.words, (*COMMON, *command.OPTIONS))
-    if "help" in options:
-        run.out.write(f"usage: {command.NAME} [--dry-run] [--all] [--json] [COMMIT...]\n{command.DESCRIPTION}\n")
-        return 0
-    try:
-        copy, contents = load(stored(run.node), command.database_file(options, "/var/lib/ovn/ovnnb_db.db"))
-        print(
-            *command.carry_out(options, copy, contents, run.node.connect, nbctl.default_remote(run.env)),
-            sep="\n",
-            file=run.out,
-        )
-    except (OvsdbError, ServerError) as error:
-        raise ToolError(str(error)) from None
-    return 0

@@ -3,57 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from functools import partial
 
-from pyovn.cli import detrace, drain, icnbctl, icsbctl, inspection, nbctl, ovn_debug, sbctl, trace, vsctl, vtepctl
+from pyovn.cli import detrace, icnbctl, icsbctl, nbctl, ovn_debug, sbctl, trace, vsctl, vtepctl
 from pyovn.cli.ctl import session
 from pyovn.cli.ctl.program import Program as CtlProgram
 from pyovn.cli.version import version_text
+from pyovn.commands import COMMANDS
+from pyovn.commands.call import run_command
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.appctl import appctl, dpctl
-from pyovn.lab.ovn_tools.database_tools import graph, ovsdb_client, ovsdb_tool, undo
-from pyovn.lab.ovn_tools.doctor import NodeSystem, doctor
+from pyovn.lab.ovn_tools.database_tools import ovsdb_client, ovsdb_tool
+from pyovn.lab.ovn_tools.node_host import NodeHost
 from pyovn.lab.ovn_tools.openflow import ofctl, open_switch
-from pyovn.lab.ovn_tools.questions import NodeAccess, check, outside, why
 from pyovn.lab.ovn_tools.run import Main, NodeRun, as_program
 from pyovn.lab.ovn_tools.starting import DAEMONS, daemon, ovn_ctl, ovs_ctl
 from pyovn.lab.unix.shell import Program
 from pyovn.lab.unix.shell.arguments import ToolError
 from pyovn.schemas import vtep
-
-
-def _observe(run: NodeRun) -> int:
-    """Import `pyovn observe` on first use, because few labs need it."""
-    from pyovn.lab.ovn_tools.observe import observe
-
-    return observe(run)
-
-
-def _traffic(run: NodeRun) -> int:
-    """Import `pyovn traffic` on first use, because few labs need it."""
-    from pyovn.lab.ovn_tools.traffic import traffic
-
-    return traffic(run)
-
-
-def _inspect(command: Callable[..., int], run: NodeRun) -> int:
-    run_ctl = partial(session.run, out=run.out, err=run.err, connect=run.connect, read_file=NodeAccess(run).read)
-    return command(run.words, run.env, run.out, run.err, run_ctl)
-
-
-def _drain(command: drain.Command, run: NodeRun) -> int:
-    return drain.run(command, run.words, lambda timeout_s: NodeSystem(run.node), run.out, run.err)
-
-
-PYOVN: dict[str, Main] = {
-    "outside": outside,
-    "check": check, "doctor": doctor, "graph": graph, "observe": _observe,
-    "preview": partial(_inspect, inspection.preview), "problems": partial(_inspect, inspection.problems), "undo": undo,
-    "why": why, "drain": partial(_drain, drain.DRAIN), "undrain": partial(_drain, drain.UNDRAIN),
-    "traffic": _traffic,
-}  # fmt: skip
-"""The commands of `pyovn`."""
 
 
 def ovn_tools(node: Node) -> dict[str, Program]:
@@ -76,7 +43,7 @@ def _with_switch(program: Callable[..., int], run: NodeRun) -> int:
 
 
 def _ctl(program: CtlProgram, run: NodeRun) -> int:
-    return _with_switch(partial(session.run, program, read_file=NodeAccess(run).read), run)
+    return _with_switch(partial(session.run, program, read_file=NodeHost(run).read), run)
 
 
 def _with_version(main: Main, run: NodeRun) -> int:
@@ -87,9 +54,10 @@ def _with_version(main: Main, run: NodeRun) -> int:
 
 
 def _pyovn(run: NodeRun) -> int:
-    if not run.words or run.words[0] not in PYOVN:
-        raise ToolError(f"the commands on a simulated host are {', '.join(sorted(PYOVN))}")
-    return PYOVN[run.words[0]](replace(run, words=run.words[1:]))
+    commands = sorted(name for name, command in COMMANDS.items() if command.runs_in_lab)
+    if not run.words or run.words[0] not in commands:
+        raise ToolError(f"the commands on a simulated host are {', '.join(commands)}")
+    return run_command(run.words[0], run.words[1:], run.env, out=run.out, err=run.err, host=NodeHost(run))
 
 
 def _vtep_ctl(run: NodeRun) -> int:

@@ -15,6 +15,7 @@ from typing import Annotated, Any, BinaryIO, Literal
 import msgspec
 from msgspec import Meta, Struct
 
+from pyovn.core.file_text import text_of
 from pyovn.diagnostics.model.network.outside_model import Outside
 from pyovn.lab.mistake import Mistake
 from pyovn.lab.world import LATEST_S
@@ -232,10 +233,9 @@ def _has_digest(contents: dict[str, Any], lab: SavedLab, digest: str) -> bool:
     return digest == _digest_of(contents) or digest == _digest_of(_with_floats(contents, lab))
 
 
-def _as_utf8(data: bytes | bytearray) -> bytes | bytearray:
+def _as_utf8(data: bytes | bytearray) -> bytes:
     """JSON without a byte order mark, in the only encoding that msgspec reads."""
-    encoding = json.detect_encoding(data)
-    return data if encoding == "utf-8" else data.decode(encoding, "replace").encode()
+    return text_of(data).encode()
 
 
 def has_saved_lab(file: BinaryIO) -> bool:

@@ -53,6 +53,7 @@ def _configured_value(row: Table, column: str) -> Any:
 _KEYS_OF_NORTHD = (
     "ovn-last-tunnel-key",
     "ovn-resting-keys",
+    "ovn-tunnel-key",
     "mac_prefix",
     "svc_monitor_mac",
     "svc_monitor_mac_dst",

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from types import MappingProxyType
 
-from pyovn import forward
 from pyovn.core.value import Value, replace
 from pyovn.logical.actions.options import DHCPV4_OPTIONS, DHCPV6_OPTIONS, Option
 from pyovn.logical.annotate import field_needs
@@ -13,7 +12,6 @@ from pyovn.logical.constants import Constant, Format
 from pyovn.logical.expression import Expression
 from pyovn.logical.lexer import Cursor, LogicalError
 from pyovn.logical.parser import NO_SCOPE, FieldRef, Scope, bit_range, parse, parse_field
-from pyovn.logical.symbols import SYMBOLS
 from pyovn.logical.tables import EGRESS_LENGTH, INGRESS_LENGTH, LONGEST, Pipeline
 from pyovn.openflow.fields import Subfield, whole
 
@@ -172,13 +170,5 @@ def format_ref(ref: FieldRef) -> str:
     return f"{ref.symbol.name}[{ref.offset}]" if ref.bits == 1 else ref.symbol.name + bit_range(ref.offset, ref.bits)
 
 
-def ref_to(name: str) -> FieldRef:
-    """A reference to a whole symbol."""
-    return FieldRef(SYMBOLS[name], 0, SYMBOLS[name].bits)
-
-
 INPORT = whole("reg14")
 OUTPORT = whole("reg15")
-
-
-forward(__name__, Place=f"{__name__}:ActionContext")

@@ -21,15 +21,14 @@ from pyovn.logical.cover import Box, TooComplex, boxes_of, has_gap, uncovered
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
 from pyovn.logical.uses import match_uses
+from pyovn.northd.named_sets import has_address_set, members
 from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
 from pyovn.northd.problems.hosts import all_hosts, bindings_with
-from pyovn.northd.problems.matches import FAMILY
-from pyovn.northd.southbound.groups import GROUP_ADDRESSES
 from pyovn.northd.switch.acl import REFUSING
 from pyovn.northd.switch.acl_policy import phase_of
 from pyovn.northd.topology import switches_with
 from pyovn.query import Engine, index, query, some
-from pyovn.schemas.nb import ACL, AddressSet, LogicalSwitch, PortGroup
+from pyovn.schemas.nb import ACL, LogicalSwitch, PortGroup
 
 MAX_PRIORITY = 32767
 MAX_NAMED = 3
@@ -43,13 +42,6 @@ _BESIDE = index((GROUPS_ON_SWITCHES, _both_ways))
 """A two-way index: the switches of each port group, and the port groups of each switch."""
 
 
-def _addresses(db: Engine, name: str) -> tuple[str, ...] | None:
-    for row in filter(None, (db.get(AddressSet, ref) for ref in db.find(AddressSet, "name", name))):
-        return row.addresses
-    groups = db.find(PortGroup, "name", FAMILY.sub("", name)) if FAMILY.search(name) else ()
-    return GROUP_ADDRESSES(db, (groups[0], int(name[-1]))) if groups else None
-
-
 def _ports(db: Engine, name: str, switch: str) -> tuple[str, ...] | None:
     groups = db.find(PortGroup, "name", name)
     return GROUPS_ON_SWITCHES(db, (groups[0], switch)) if groups else None
@@ -59,7 +51,7 @@ def _ports(db: Engine, name: str, switch: str) -> tuple[str, ...] | None:
 def _packets(db: Engine, match: str, switch: str) -> list[Box]:
     """The packets that a match selects on a switch; none if the match is invalid."""
     uses = match_uses(match)
-    sets = {name: found for name in uses.address_sets if (found := _addresses(db, name)) is not None}
+    sets = {name: members(db, name) for name in uses.address_sets if has_address_set(db, name)}
     groups = {name: _ports(db, name, switch) or () for name in uses.port_groups}
     try:
         return boxes_of(annotate(parse(match, Scope(sets, groups))))

@@ -13,7 +13,14 @@ from pyovn.catalogue.fault import Fault, row_fault
 from pyovn.catalogue.fix import Blank, Guess, nbctl
 from pyovn.catalogue.neutron import forbidden_fixed_ip
 from pyovn.catalogue.ports import Port, forbidden_virtual_ip
-from pyovn.logical.port_security import Entry, allows_source, parse_entry
+from pyovn.logical.port_security import (
+    CLOSED,
+    allows_source,
+    enforced,
+    entries_in_effect,
+    parse_entry,
+    valid_part,
+)
 from pyovn.northd import topology
 from pyovn.northd.addresses import number_of
 from pyovn.northd.problems.hosts import by_chassis_name
@@ -51,19 +58,7 @@ def switch_port(db: Engine, ref: str) -> Iterator[Fault]:
                 f'addresses "{text}" is not "MAC [IP...]"; text after the last valid address is ignored',
                 nbctl("lsp-set-addresses", row.name, *with_entry(row.addresses, Blank("MAC IP"), instead_of=text)),
             )
-    parsed = [parse_entry(text) for text in row.port_security]
-    entries = [entry for entry in parsed if entry]
-    for text, entry in zip(row.port_security, parsed):
-        if entry is None:
-            effect = "the entry is ignored" if entries else "the entry is ignored, so port security is off"
-            yield row_fault(
-                PORT,
-                row.name,
-                f'port_security "{text}" is not "MAC [IP...]"; {effect}',
-                nbctl(
-                    "lsp-set-port-security", row.name, *with_entry(row.port_security, Blank("MAC IP"), instead_of=text)
-                ),
-            )
+    yield from _invalid_port_security(row)
     holders = db.referrers(LogicalSwitch, "ports", ref)
     if len(holders) > 1:
         yield in_several_switches(db, row, holders)
@@ -72,7 +67,7 @@ def switch_port(db: Engine, ref: str) -> Iterator[Fault]:
         yield row_fault(PORT, row.name, fact, nbctl("set", PORT, row.name, "parent_name=" + Blank("PORT")))
     if row.type or row.options:
         yield from _ends(db, row)
-    yield from _forbidden_address(db, row, entries)
+    yield from _forbidden_address(db, row)
     yield from _shared_address(db, ref)
 
 
@@ -124,8 +119,27 @@ def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Fault]:
         yield row_fault(PORT, row.name, fact, nbctl("set", PORT, row.name, "options:arp_proxy=" + Blank("IP")))
 
 
-def _forbidden_address(db: Engine, row: LogicalSwitchPort, entries: list[Entry]) -> Iterator[Fault]:
-    """Reports a port whose own address is not allowed by the valid `entries` of its port security."""
+def _invalid_port_security(row: LogicalSwitchPort) -> Iterator[Fault]:
+    for text in row.port_security:
+        if parse_entry(text) or not text.strip():
+            continue
+        if part := valid_part(text):
+            effect = f'the entry allows only "{part}"'
+        elif enforced(row.port_security) == (CLOSED,):
+            effect = "the port has no valid entry, so all of its packets are dropped"
+        else:
+            effect = "the entry allows nothing"
+        entries = with_entry(row.port_security, Blank("MAC IP"), instead_of=text)
+        fact = f'port_security "{text}" is not "MAC [IP...]"; {effect}'
+        yield row_fault(
+            PORT, row.name, fact, nbctl("lsp-set-port-security", row.name, *entries), column="port_security"
+        )
+
+
+def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Fault]:
+    """Reports a port whose own address is not allowed by the valid entries of its port security."""
+    is_closed = enforced(row.port_security) == (CLOSED,)
+    entries = [] if is_closed else entries_in_effect(row.port_security)
     port = topology.switch_port(db, row.uuid)
     # Skip ports with a VRRP entry, because they send from the virtual routers' MAC addresses and not from their own.
     if port is None or not port.is_vif or not entries or any(entry.is_virtual for entry in entries):

@@ -14,6 +14,7 @@ from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import ECMP_GROUP, ECMP_MEMBER, IS_IPV4_NEXT_HOP, POLICY_CHAIN
 from pyovn.northd.router.connected import to_next_hop
 from pyovn.northd.router.route import egress_towards
+from pyovn.northd.rule_matches import rule_match
 from pyovn.northd.southbound.datapaths import KeyRequest
 from pyovn.northd.topology import RouterPort
 from pyovn.query import Engine, each, index, query
@@ -158,7 +159,7 @@ def policy_flows(db: Engine, ref: str) -> Iterator[Flow]:
     if actions:
         number = chain_number(db, router, row.chain)
         match = f"{POLICY_CHAIN} == {number} && ({row.match})" if has_chains(db) else row.match
-        yield Flow(POLICY, row.priority, match, actions, hint=row.uuid)
+        yield rule_match(db, row).applied_to(Flow(POLICY, row.priority, match, actions, hint=row.uuid))
 
 
 def _actions(db: Engine, row: LogicalRouterPolicy, router: str) -> str | None:
@@ -185,7 +186,8 @@ def _ecmp_flows(db: Engine, row: LogicalRouterPolicy, router: str) -> Iterator[F
     number = allotted.key
     members = range(1, len(next_hops) + 1)
     selection = f"select({', '.join(map(str, members))});" if len(next_hops) > 1 else f"1; {NEXT}"
-    yield Flow(POLICY, row.priority, row.match, f"{ECMP_GROUP} = {number}; {ECMP_MEMBER} = {selection}", hint=row.uuid)
+    actions = f"{ECMP_GROUP} = {number}; {ECMP_MEMBER} = {selection}"
+    yield rule_match(db, row).applied_to(Flow(POLICY, row.priority, row.match, actions, hint=row.uuid))
     for member, hop in zip(members, next_hops):
         match = f"{ECMP_GROUP} == {number} && {ECMP_MEMBER} == {member}"
         yield Flow(Stage.LR_IN_POLICY_ECMP, 100, match, f"{_mark(row)}{hop.registers}{hop.family}{NEXT}", hint=row.uuid)

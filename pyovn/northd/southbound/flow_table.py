@@ -16,7 +16,7 @@ from typing import Any
 
 from pyovn.core.caches import clearable_cache
 from pyovn.northd.corrections import corrections
-from pyovn.northd.flow import Flow
+from pyovn.northd.flow import Flow, Tags
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.places import FlowScope, FlowTarget, Member, Placed
 from pyovn.northd.southbound.reconcile import Reconciler, made_uuid, uuid_of_text
@@ -27,6 +27,7 @@ from pyovn.schemas.sb import LogicalDPGroup, LogicalFlow
 from pyovn.schemas.sb_settings import FlowIds
 
 NO_TAGS: dict[str, str] = {}
+_PORT_TAG = "in_out_port"
 
 Identity = tuple[Any, ...]
 """The fields that identify a flow: all except `hint` and `source`. It is a plain tuple, because there are hundreds of
@@ -52,18 +53,26 @@ _STAGE_COLUMNS = {stage: (stage.pipeline, stage.number, stage.stage_name) for st
 def identity_of_row(row: LogicalFlow) -> Identity:
     """The identity of a southbound row; a row of an unknown stage matches no wanted flow."""
     where = row.pipeline, row.table_id, FlowIds.stage_name(row.external_ids)
-    tracked = row.tags.get("acl_ct_translation") == "true"
-    port = row.tags.get("in_out_port")
     return (
         _STAGES.get(where, where),
         row.priority,
         row.match,
         row.actions,
         row.controller_meter,
-        port,
+        row.tags.get(_PORT_TAG),
         row.flow_desc,
-        tracked,
+        _other_tags(row.tags) if row.tags else (),
     )
+
+
+def _other_tags(tags: Mapping[str, str]) -> Tags:
+    return tuple(sorted(pair for pair in tags.items() if pair[0] != _PORT_TAG))
+
+
+def tags_column(port: str | None, others: Tags) -> dict[str, str]:
+    """The column `tags` for the fields `port` and `tags` of a `Flow`."""
+    pairs = [*others, (_PORT_TAG, port)] if port else list(others)
+    return dict(sorted(pairs))
 
 
 class Entry:
@@ -476,7 +485,7 @@ class DatapathSets:
         self._new_groups: set[str] = set()
         """The UUIDs of the datapath groups that this transaction inserts."""
         self._external_ids: dict[tuple[str, str, str], dict[str, str]] = {}
-        self._tags: dict[tuple[str | None, bool], dict[str, str]] = {}
+        self._tags: dict[tuple[str | None, Tags], dict[str, str]] = {}
 
     def of(self, entry: Entry) -> DatapathSet:
         """The datapaths of a flow."""
@@ -523,9 +532,9 @@ class DatapathSets:
 
     def columns(self, target: DatapathSet, entry: Entry) -> tuple[Any, ...]:
         """The column values of a new Logical_Flow row, in the order of the table's columns."""
-        stage, priority, match, actions, meter, port, desc, tracked = entry.identity
+        stage, priority, match, actions, meter, port, desc, other_tags = entry.identity
         pipeline, number, name = _STAGE_COLUMNS[stage]
-        tags = self.tags(port, tracked) if port or tracked else NO_TAGS
+        tags = self.tags(port, other_tags) if port or other_tags else NO_TAGS
         ids = self.external_ids(name, entry.new_hint(), entry.source)
         return target.only_datapath, target.group, pipeline, number, priority, match, actions, tags, meter, ids, desc
 
@@ -540,16 +549,11 @@ class DatapathSets:
             self._external_ids[stage, hint, source] = ids
         return ids
 
-    def tags(self, port: str | None, tracked: bool) -> dict[str, str]:
+    def tags(self, port: str | None, others: Tags) -> dict[str, str]:
         """`tags` of a new row. Equal maps share one object."""
-        tags = self._tags.get((port, tracked))
+        tags = self._tags.get((port, others))
         if tags is None:
-            tags = {}
-            if tracked:
-                tags["acl_ct_translation"] = "true"
-            if port:
-                tags["in_out_port"] = port
-            self._tags[port, tracked] = tags
+            tags = self._tags[port, others] = tags_column(port, others)
         return tags
 
 
@@ -559,8 +563,9 @@ def _most_flows_first(move: tuple[tuple[str | None, DatapathSet], int]) -> tuple
 
 
 def _uuid_of(identity: Identity) -> str:
-    stage, priority, match, actions, meter, port, desc, tracked = identity
-    return uuid_of_text(f"Logical_Flow {stage.stage_name} {priority} {match} {actions} {meter} {port} {desc} {tracked}")
+    stage, priority, match, actions, meter, port, desc, tags = identity
+    columns = f"{priority} {match} {actions} {meter} {port} {desc} {tags or False}"
+    return uuid_of_text(f"Logical_Flow {stage.stage_name} {columns}")
 
 
 @clearable_cache(4096)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.northd import topology
 from pyovn.northd.allotted import DatapathKey
-from pyovn.northd.port_groups import GROUPS_ON_SWITCHES, group_name
+from pyovn.northd.named_sets import Fitting, fitting_members
+from pyovn.northd.port_groups import GROUP_ADDRESSES, GROUPS_ON_SWITCHES, group_name
 from pyovn.northd.southbound.global_rows import completed_options
 from pyovn.northd.southbound.wanted import Wanted, wanted
-from pyovn.query import Engine, index
+from pyovn.query import Engine
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
 
@@ -19,6 +19,11 @@ def address_set(db: Engine, ref: str) -> Iterator[Wanted]:
     row = db.get(nb.AddressSet, ref)
     if row is not None:
         yield wanted(sb.AddressSet, row.name, name=row.name, addresses=row.addresses)
+
+
+def fitting_set(db: Engine, fitting: Fitting) -> Iterator[Wanted]:
+    """The address set that flows name in place of one that is missing, or that has members of another width."""
+    yield wanted(sb.AddressSet, fitting.name, name=fitting.name, addresses=fitting_members(db, fitting))
 
 
 def service_monitor_set(db: Engine, ref: str) -> Iterator[Wanted]:
@@ -40,20 +45,6 @@ def port_group_on_switch(db: Engine, pair: tuple[str, str]) -> Iterator[Wanted]:
     if named is not None and allotted is not None:
         name = f"{allotted.key}_{named}"
         yield wanted(sb.PortGroup, name, name=name, ports=GROUPS_ON_SWITCHES(db, pair))
-
-
-def _group_addresses(db: Engine, ref: str) -> Iterator[tuple[tuple[str, int], str]]:
-    port = topology.switch_port(db, ref)
-    if port is None:
-        return
-    for group in db.referrers(nb.PortGroup, "ports", ref):
-        for addresses in topology.own_addresses_of(db, port):
-            yield from (((group, 4), network.address) for network in addresses.ipv4)
-            yield from (((group, 6), network.address) for network in addresses.ipv6)
-
-
-GROUP_ADDRESSES = index((nb.LogicalSwitchPort, _group_addresses))
-"""Addresses of a port group's members, by (group, IP version)."""
 
 
 def port_group_sets(db: Engine, ref: str) -> Iterator[Wanted]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.core.number import whole_number
+from pyovn.logical.port_security import enforced
 from pyovn.northd import topology
 from pyovn.northd.bindings import port_key
 from pyovn.northd.load_balancers import is_distributing
@@ -116,7 +117,7 @@ def switch_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
         parent_port=port.parent,
         tag=tag_of(db, row),
         mac=row.addresses,
-        port_security=row.port_security,
+        port_security=enforced(row.port_security),
         nat_addresses=announced(db, port),
         external_ids=_external_ids(row),
         ha_chassis_group=_ha_group(db, port),
@@ -146,7 +147,7 @@ def switch_redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
         parent_port=port.parent,
         tag=tag_of(db, row),
         mac=row.addresses,
-        port_security=row.port_security,
+        port_security=enforced(row.port_security),
         nat_addresses=(),
         external_ids=_external_ids(row),
         ha_chassis_group=Key(sb.HAChassisGroup, group_name(db, peer)),

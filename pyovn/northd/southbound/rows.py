@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pyovn.northd.multicast import GROUPS
 from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
+from pyovn.northd.rule_matches import FITTING_SETS
 from pyovn.northd.southbound import (
     acl_ids,
     advertised_macs,
@@ -44,6 +45,7 @@ ROWS = each(
     (GROUPS, multicast.asked_group),
     (nb.LogicalSwitch, multicast.ip_multicast),
     (nb.AddressSet, groups.address_set),
+    (FITTING_SETS, groups.fitting_set),
     (nb.LoadBalancer, balancers.load_balancer),
     (balancers.ATTACHMENTS, balancers.group),
     (nb.LoadBalancer, monitors.service_monitors),

@@ -6,9 +6,10 @@ from collections.abc import Iterator
 
 from pyovn.northd.allotted import AclNumber
 from pyovn.northd.chassis_features import FLUSH_LABELS, everywhere
-from pyovn.northd.flow import NEXT, Flow
+from pyovn.northd.flow import NEXT, TRACKED, Flow, quoted
 from pyovn.northd.global_options import is_on
 from pyovn.northd.pipeline import Stage
+from pyovn.northd.places import FlowScope
 from pyovn.northd.registers import (
     ACL_ALLOW,
     ACL_DROP,
@@ -32,6 +33,7 @@ from pyovn.northd.registers import (
     POINT_ESTABLISHED,
     POINT_NEW,
 )
+from pyovn.northd.rule_matches import rule_match
 from pyovn.northd.switch.acl_policy import EVAL, Applied, Policy, phase_of, policy_at
 from pyovn.northd.switch.acl_sample import collector_of, sample_flows
 from pyovn.query import Engine
@@ -57,9 +59,11 @@ def acl_flows(db: Engine, applied: Applied) -> Iterator[Flow]:
     if row is None:
         return
     policy = policy_at(db, applied.where)
-    yield from _stateless_flows(row, policy)
+    port_group = applied.where.via if isinstance(applied.where, FlowScope) else None
+    match = rule_match(db, row, port_group)
+    yield from map(match.applied_to, _stateless_flows(row, policy))
     yield from _log_related_flows(db, row, policy)
-    yield from _eval_flows(db, row, policy)
+    yield from map(match.applied_to, _eval_flows(db, row, policy))
     yield from sample_flows(db, row, policy)
 
 
@@ -83,7 +87,7 @@ def _eval_flows(db: Engine, row: ACL, policy: Policy) -> Iterator[Flow]:
     verdict = log(db, row) + VERDICTS.get(row.action, f"{ACL_ALLOW} = 1; ")
     observe_new = _observation_actions(db, row, both=False)
     observe_both = _observation_actions(db, row, both=True)
-    tracked = is_on(db, GlobalOptions.acl_ct_translation)
+    tags = TRACKED if is_on(db, GlobalOptions.acl_ct_translation) else ()
 
     can_redirect = policy.is_stateful and row.action in REDIRECTING
     if row.network_function_group and row.action not in REFUSING and not can_redirect:
@@ -98,23 +102,23 @@ def _eval_flows(db: Engine, row: ACL, policy: Policy) -> Iterator[Flow]:
         # A new connection is committed later, so that its replies are recognized.
         match = f"{tier}{MAY_ALLOW_NEW} == 1 && ({row.match})"
         actions = f"{verdict}{persist}{observe_both}{redirect}{NEXT}"
-        yield Flow(stage, priority, match, actions, hint=row.uuid, tracked=tracked)
+        yield Flow(stage, priority, match, actions, hint=row.uuid, tags=tags)
 
         # An established connection is committed again if its mark or label may have changed.
         commit = f"{COMMIT_WANTED} = 1; " if row.label or row.sample_est or row.network_function_group else ""
         match = f"{tier}{MAY_ALLOW} == 1 && ({row.match})"
         actions = f"{verdict}{commit}{observe_both}{redirect}{NEXT}"
-        yield Flow(stage, priority, match, actions, hint=row.uuid, tracked=tracked)
+        yield Flow(stage, priority, match, actions, hint=row.uuid, tags=tags)
     else:
         match = f"{tier}{MAY_DROP} == 1 && ({row.match})"
-        yield Flow(stage, priority, match, f"{verdict}{observe_new}{NEXT}", hint=row.uuid, tracked=tracked)
+        yield Flow(stage, priority, match, f"{verdict}{observe_new}{NEXT}", hint=row.uuid, tags=tags)
 
         # A connection that was allowed earlier is blocked in conntrack, too.
         sample = db.get(Sample, row.sample_est or "")
         point = sample.metadata if sample else 0
         block = f"ct_commit {{ ct_mark.blocked = 1; ct_label.obs_point_id = {point}; }}; "
         match = f"{tier}{MAY_BLOCK} == 1 && ({row.match})"
-        yield Flow(stage, priority, match, f"{verdict}{observe_new}{block}{NEXT}", hint=row.uuid, tracked=tracked)
+        yield Flow(stage, priority, match, f"{verdict}{observe_new}{block}{NEXT}", hint=row.uuid, tags=tags)
 
 
 def _redirect_actions(db: Engine, row: ACL) -> str:
@@ -175,9 +179,9 @@ def log(db: Engine, row: ACL) -> str:
     verdict = row.action if row.action in ("drop", "reject", "pass") else "allow"
     words = [f"severity={row.severity or 'info'}", f"verdict={verdict}"]
     if row.name is not None:
-        words.insert(0, f'name="{row.name}"')
+        words.insert(0, f"name={quoted(row.name)}")
     if row.meter is not None:
-        words.append(f'meter="{log_meter(db, row)}"')
+        words.append(f"meter={quoted(log_meter(db, row))}")
     return f"log({', '.join(words)}); "
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.northd.flow import ALWAYS, NEXT, UNTRACK, Flow, quoted
+from pyovn.northd.flow import ALWAYS, DROP, NEXT, UNTRACK, Flow, quoted
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import (
     ACL_LABEL,
@@ -94,6 +94,9 @@ def service_monitor(db: Engine, traits: Switching) -> Iterator[Flow]:
         yield Flow(stage, 110, "eth.src == $svc_monitor_mac", NEXT)
     is_reply = "eth.dst == $svc_monitor_mac && (tcp || icmp || icmp6)"
     yield Flow(Stage.LS_IN_L2_LKUP, 110, is_reply, "handle_svc_check(inport);", meter=traits.monitor_meter)
+    # The checks begin in the egress pipeline. So any other frame with these addresses is forged, to bypass ACLs.
+    is_forged = "eth.src == $svc_monitor_mac || eth.dst == $svc_monitor_mac"
+    yield Flow(Stage.LS_IN_L2_LKUP, 109, is_forged, DROP, desc="MAC address is reserved for health checks")
 
 
 def router_and_localnet_bypass(db: Engine, port: SwitchPort) -> Iterator[Flow]:

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from pyovn.northd.flow import NEXT, Flow, quoted
 from pyovn.northd.pipeline import Stage
+from pyovn.northd.rule_matches import rule_match
 from pyovn.northd.topology import SwitchPort, router_port, router_port_named, switch, switch_port
 from pyovn.query import Engine, query
 from pyovn.schemas.nb import LogicalSwitch, LogicalSwitchPort, Mirror, MirrorRule
@@ -87,4 +88,5 @@ def _direction_flows(db: Engine, port: SwitchPort, row: Mirror, target: Target, 
         rule = db.get(MirrorRule, ref)
         if rule is not None:
             action = copy if rule.action == "mirror" else ""
-            yield Flow(stage, ALL + rule.priority, f"{of_port} && ({rule.match})", action + NEXT)
+            flow = Flow(stage, ALL + rule.priority, f"{of_port} && ({rule.match})", action + NEXT)
+            yield rule_match(db, rule).applied_to(flow)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from pyovn.northd.flow import NEXT, Flow
 from pyovn.northd.pipeline import Stage
+from pyovn.northd.rule_matches import rule_match
 from pyovn.northd.topology import switches_with
 from pyovn.query import Engine
 from pyovn.schemas.nb import QoS
@@ -19,9 +20,11 @@ def rule(db: Engine, ref: str) -> Iterator[tuple[str, Flow]]:
     row = db.get(QoS, ref)
     if row is None:
         return
+    stage = Stage.LS_IN_QOS if row.direction == "from-lport" else Stage.LS_OUT_QOS
+    flow = Flow(stage, row.priority, row.match, _meter(row) + _marks(row) + NEXT, hint=ref)
+    flow = rule_match(db, row).applied_to(flow)
     for switch in switches_with(db, "qos_rules", ref):
-        stage = Stage.LS_IN_QOS if row.direction == "from-lport" else Stage.LS_OUT_QOS
-        yield switch, Flow(stage, row.priority, row.match, _meter(row) + _marks(row) + NEXT, hint=ref)
+        yield switch, flow
 
 
 def _meter(row: QoS) -> str:

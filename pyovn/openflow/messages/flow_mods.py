@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from struct import Struct, error
 
-from pyovn import forward
 from pyovn.core.value import IntEnum, IntFlag
 from pyovn.openflow import ports
 from pyovn.openflow.actions.instruction import decode_instructions, encode_instructions
@@ -252,6 +251,3 @@ declare(
     ),
     WireForm("OFPT_FLOW_MOD", "1.0", 14, MATCH, _HEAD10, *_REST, _COOKIE10, Derived(_exact_first), command=_COMMAND),
 )
-
-
-forward(__name__, normalized_aloud=f"{__name__}:normalized_with_log")

@@ -12,7 +12,6 @@ from pyovn.openflow.actions.bitmap import all_action_bits, format_action_bits
 from pyovn.openflow.actions.registry import decode_actions, encode_actions
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.fields import ALL_FIELDS
-from pyovn.openflow.match import Match
 from pyovn.openflow.message_registry import Message, WireForm, declare
 from pyovn.openflow.messages.flow_parts import ALL_GROUPS, ANY_GROUP
 from pyovn.openflow.ports import format_port
@@ -35,7 +34,7 @@ from pyovn.openflow.wire.layout import (
     raw,
     rows,
 )
-from pyovn.openflow.wire.oxm import encode_fields, read_entries
+from pyovn.openflow.wire.oxm import read_entries
 from pyovn.openflow.wire.subfield import oxm_header
 
 TYPE_CHECKING = False
@@ -213,8 +212,6 @@ class _SelectionMethod(WirePart):
 
     def write(self, members: Members, version: int) -> bytes:
         chosen = members["selection_fields"]
-        if isinstance(chosen, Match):  # Earlier releases took a `Match` as `selection_fields`, so still accept one.
-            chosen = [(field, value) for field, value, _ in read_entries(encode_fields(chosen))]
         fields = b"".join(oxm_header(field).exact + bits.to_bytes(field.size) for field, bits in chosen)
         return _NETRONOME_SELECTION + self._head.write(members, version) + fields
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pyovn import forward
 from pyovn.openflow.error import Fault, OpenFlowError
 
 TYPE_CHECKING = False
@@ -36,6 +35,3 @@ def read_properties(data: bytes) -> Iterator[tuple[int, bytes]]:
             raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"bad property length {size}, with {len(data) - at} bytes left")
         yield kind, data[at + 4 : at + size]
         at += size + -size % 8
-
-
-forward(__name__, encode_aligned="pyovn.forwards.openflow:encode_aligned")

@@ -9,7 +9,6 @@ from typing import Any
 
 import msgspec
 
-from pyovn import forward
 from pyovn.ovsdb.data.batch import ReadColumn, RowsReader, in_batches
 from pyovn.ovsdb.data.condition import VERSION_COLUMN
 from pyovn.ovsdb.data.value import reader
@@ -28,17 +27,14 @@ class InitialRows:
         `msgspec.DecodeError` unless all are valid `initial` updates.
         """
 
-    def rows(self, told: Mapping[str, Any]) -> Iterator[tuple[str, Table]]:
+    def rows(self, updates: Mapping[str, Any]) -> Iterator[tuple[str, Table]]:
         """Build (uuid, row) pairs from the result of `decode`."""
-        for uuids in in_batches(list(told)):
-            yield from self._build_rows(uuids, self._reader.values([told[uuid].initial for uuid in uuids]))
+        for uuids in in_batches(list(updates)):
+            yield from self._build_rows(uuids, self._reader.values([updates[uuid].initial for uuid in uuids]))
 
-    def inserted(self, told: Mapping[str, msgspec.Raw]) -> dict[str, Table]:
+    def inserted(self, updates: Mapping[str, msgspec.Raw]) -> dict[str, Table]:
         """Build rows, keyed by uuid, from the still encoded `insert` members of an update."""
-        return dict(self._build_rows(list(told), iter(self._reader.read(list(told.values())))))
+        return dict(self._build_rows(list(updates), iter(self._reader.read(list(updates.values())))))
 
     def _build_rows(self, uuids: Sequence[str], values: Iterator[tuple[Any, ...]]) -> list[tuple[str, Table]]:
         return [(uuid, make(self._table, uuid, row[1:], row[0])) for uuid, row in zip(uuids, values)]
-
-
-forward(__name__, InitialColumn="pyovn.ovsdb.data.batch:ReadColumn")

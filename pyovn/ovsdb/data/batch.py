@@ -15,7 +15,6 @@ from typing import Annotated, Any, Literal
 import msgspec
 from msgspec import UNSET
 
-from pyovn import forward
 from pyovn.core.value import Value
 from pyovn.ovsdb.data.condition import ATTRIBUTE, column_of
 from pyovn.ovsdb.data.schema import Type
@@ -233,6 +232,3 @@ class RowsReader:
                 for known, column in zip(self._known, columns)
             ]
         )
-
-
-forward(__name__, recognized="pyovn.forwards.batch:recognized")

@@ -14,7 +14,7 @@ from typing import Any
 
 from pyovn.ovsdb.data.types import UNLIMITED, BaseType, Column, Type, describe
 
-__all__ = ["UNLIMITED", "BaseType", "Column", "DatabaseSchema", "TableSchema", "Type", "canonical", "describe"]
+__all__ = ["BaseType", "Column", "DatabaseSchema", "TableSchema", "Type", "canonical", "describe"]
 
 
 @dataclass(frozen=True, slots=True)

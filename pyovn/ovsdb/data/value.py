@@ -10,14 +10,14 @@ from typing import Any, Final
 
 from pyovn.ovsdb.data.atom import Resolve, atom_reader, atom_to_json, check_atom, syntax_error, violation
 from pyovn.ovsdb.data.shared_values import SharedValues
-from pyovn.ovsdb.data.text import format_text, parse_text
+from pyovn.ovsdb.data.text import format_text
 from pyovn.ovsdb.data.types import BaseType, Type, atoms_of, describe
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Named
 
 __all__ = [
-    "Reader", "Resolve", "atoms_of", "check_size", "describe", "format_text",
-    "from_json", "parse_text", "reader", "settler", "to_json", "writer",
+    "Reader", "Resolve", "atoms_of", "check_size", "format_text",
+    "from_json", "reader", "settler", "to_json", "writer",
 ]  # fmt: skip
 
 Reader = Callable[[Any, Resolve], Any]

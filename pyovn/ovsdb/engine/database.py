@@ -42,6 +42,7 @@ class Outcome(NamedTuple):
 
 Listener = Callable[[Committed], None]
 Journal = Callable[[Committed], None]
+Verify = Callable[[Transaction], None]
 Parse = Callable[[Transaction, Any, int], Operation]
 
 
@@ -51,7 +52,7 @@ class Database:
 
     `new_uuid` generates uuids. `journal` makes a commit durable, or raises `OvsdbError`. All rows that a transaction
     touches get the same `_version`, which is also the transaction's id. `untold` queues the commits that listeners have
-    not received yet, and `telling` is set while listeners are being called.
+    not received yet, and `telling` is set while listeners are being called, or while commits are withheld from them.
     """
 
     schema: DatabaseSchema
@@ -63,6 +64,8 @@ class Database:
     last_transaction_id: str = ""
     untold: list[Committed] = field(default_factory=list)
     telling: bool = False
+    before_transaction: Callable[[], None] | None = None
+    _id_before_withheld: str = ""
 
     def __post_init__(self) -> None:
         self.tables = tables_data(self.classes)
@@ -72,14 +75,18 @@ class Database:
         operations: Sequence[Any],
         *,
         parse: Parse | None = None,
+        verify: Verify | None = None,
         elapsed_ms: float = float("inf"),
         holds_lock: Callable[[str], bool] = lambda name: False,
     ) -> Outcome | None:
         """Run operations as one transaction.
 
         Returns None if a `Wait` must block; `elapsed_ms` is the time since the first attempt. `parse` converts each
-        operation just before it runs; without `parse`, the operations must be `Operation` objects.
+        operation just before it runs; without `parse`, the operations must be `Operation` objects. `verify` sees
+        the result of all operations, and can prevent the commit by raising `OvsdbError`.
         """
+        if self.before_transaction is not None:
+            self.before_transaction()
         transaction = Transaction(
             self.tables,
             self.new_uuid,
@@ -89,16 +96,20 @@ class Database:
             from_json=parse is not None,
         )
         if len(operations) < BULK:
-            return self._run(transaction, operations, parse)
+            return self._run(transaction, operations, parse, verify)
         with gc_paused():
-            return self._run(transaction, operations, parse)
+            return self._run(transaction, operations, parse, verify)
 
-    def _run(self, transaction: Transaction, operations: Sequence[Any], parse: Parse | None) -> Outcome | None:
+    def _run(
+        self, transaction: Transaction, operations: Sequence[Any], parse: Parse | None, verify: Verify | None
+    ) -> Outcome | None:
         results: list[Result] = []
         try:
             for position, operation in enumerate(operations):
                 typed = operation if parse is None else parse(transaction, operation, position)
                 results.append(execute(transaction, typed))
+            if verify is not None:
+                verify(transaction)
             self._finish(transaction)
         except MustWait:
             transaction.undo()
@@ -116,6 +127,8 @@ class Database:
 
         Raises `OvsdbError` if the result violates integrity.
         """
+        if self.before_transaction is not None:
+            self.before_transaction()
         transaction = Transaction(self.tables, self.new_uuid, transaction_id or self.new_uuid(), again=True)
         try:
             for data, uuid, row in changes:
@@ -153,13 +166,52 @@ class Database:
     def _notify_listeners(self, committed: Committed) -> None:
         """Report commits to every listener, in order, even if a listener commits from its callback."""
         self.untold.append(committed)
-        if self.telling:
-            return
+        if not self.telling:
+            self.announce_all()
+
+    def announce(self, count: int) -> None:
+        """Report the oldest of the commits that listeners have not received."""
+        for _ in range(count):
+            committed = self.untold.pop(0)
+            for listener in tuple(self.listeners):
+                listener(committed)
+
+    def announce_all(self) -> None:
+        """Report all such commits, and withhold no further ones."""
         self.telling = True
         try:
             while self.untold:
-                next_commit = self.untold.pop(0)
-                for listener in tuple(self.listeners):
-                    listener(next_commit)
+                self.announce(1)
         finally:
             self.telling = False
+
+    # Commits that are not on disk yet
+
+    def withhold(self) -> None:
+        """Keep the commit that is being made, and all later ones, from the listeners until `announce_all`."""
+        self.telling = True
+        self._id_before_withheld = self.last_transaction_id
+
+    def take_back(self) -> None:
+        """Return the rows to their state before the withheld commits."""
+        for committed in reversed(self.untold):
+            self._put_rows((change.table, change.uuid, change.old) for change in reversed(committed.changes))
+        self.last_transaction_id = self._id_before_withheld
+
+    def put_back(self) -> None:
+        """Undo `take_back`."""
+        for committed in self.untold:
+            self._put_rows((change.table, change.uuid, change.new) for change in committed.changes)
+            self.last_transaction_id = committed.transaction_id
+
+    def forget_withheld(self) -> None:
+        """Drop the commits that have been taken back."""
+        self.untold.clear()
+
+    def _put_rows(self, rows: Iterable[tuple[type[Table], str, Table | None]]) -> None:
+        """Go to a state that has been checked before, so that no garbage needs to be collected."""
+        for table, uuid, row in rows:
+            data = self.tables[table.__table__]
+            if data.rows.get(uuid) is not row:
+                data.put(uuid, row)
+            data.loosened.clear()

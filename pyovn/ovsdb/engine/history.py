@@ -133,7 +133,7 @@ class History:
         """
         return self.positions.get(transaction_id) if self.kept else None
 
-    def told(self, transaction_id: str) -> str:
+    def id_for_clients(self, transaction_id: str) -> str:
         """The transaction id to send to clients: `transaction_id` if they can resume from it, otherwise
         `NO_TRANSACTION`.
         """

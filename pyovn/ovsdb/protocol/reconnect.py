@@ -55,8 +55,8 @@ class Action(Enum):
 class Reconnect:
     """Decides when to connect to, probe and drop one of `remotes`.
 
-    A `probe_interval_s` of 0 disables inactivity probes. `since` is the time of the last state change, and `heard` that
-    of the peer's last activity.
+    A `probe_interval_s` of 0 disables inactivity probes. `since` is the time of the last state change, and `active_at`
+    that of the peer's last activity.
     """
 
     remotes: Sequence[str]
@@ -66,7 +66,7 @@ class Reconnect:
     state: State = State.BACKOFF
     since: float = 0.0
     backoff_s: float = 0.0
-    heard: float = 0.0
+    active_at: float = 0.0
     failures: int = 0
     index: int = -1
     probed_again: bool = False
@@ -106,7 +106,7 @@ class Reconnect:
             return self.since + max(self.backoff_s, self.min_backoff_s)
         if not self.probe_interval_s:
             return NEVER
-        return (self.heard if self.state is State.ACTIVE else self.since) + self.probe_interval_s * self.patience
+        return (self.active_at if self.state is State.ACTIVE else self.since) + self.probe_interval_s * self.patience
 
     def run(self, now: float) -> Action | None:
         """Return the action that is due at `now`, if any. `DISCONNECT` also starts the backoff."""
@@ -127,12 +127,12 @@ class Reconnect:
 
     def opened(self, now: float) -> None:
         """Record that the connection was established."""
-        self.heard = now
+        self.active_at = now
         self._become(State.ACTIVE, now)
 
     def activity(self, now: float) -> None:
         """Record that the peer is alive: it sent data, or read pending output."""
-        self.heard = now
+        self.active_at = now
         if self.state is State.PROBED:
             self.state = State.ACTIVE
 

@@ -124,11 +124,6 @@ def candidates(data: TableData, clauses: Clauses) -> Collection[Table]:
     return [data.rows[uuid] for uuid in dict.fromkeys(uuids)]
 
 
-def are_exact(clauses: Clauses) -> bool:
-    """Whether `candidates` returns only matching rows for these clauses, so that no further filtering is needed."""
-    return all(probe.how in (EQUALS, HOLDS) for probe in clauses)
-
-
 def _found(data: TableData, probe: Probe, key: Any) -> tuple[str, ...]:
     if probe.column == "_uuid":
         return (key,) if key in data.rows else ()

@@ -14,6 +14,7 @@ from pyovn.ovsdb.engine.tabledata import TableData, elements
 from pyovn.ovsdb.engine.transaction import picked
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.protocol.wire import row_to_json
+from pyovn.ovsdb.serving.pinned_ports import guard_of_binding
 from pyovn.ovsdb.serving.rbac import OPERATIONS, PERMISSIONS, ROLES, Actor, denial, permission_of
 
 RULES = ("authorization", "insert_delete", "update")
@@ -70,6 +71,8 @@ def _guards(tables: Mapping[str, TableData], given: Any, actor: Actor) -> Iterat
         "until": "==",
         "rows": [rules],
     }
+    if guard := guard_of_binding(tables, given):
+        yield guard
     words = tuple(elements(permission.authorization))
     if given["op"] != "insert" and "" not in words:
         foreign = [condition for word in words for condition in _not_owned(tables[table], word, actor.name)]

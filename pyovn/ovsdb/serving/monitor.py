@@ -88,7 +88,7 @@ class WatchedTable:
     columns: tuple[WatchedColumn, ...]
     events: frozenset[str]
     matches: Match | None
-    told: Mapping[str, Row2]
+    row_encoders: Mapping[str, Row2]
     """For the events `initial` and `insert`: a function that converts a new row to its `update2` JSON."""
     conditions: Sequence[Condition] = ()
     clauses: Clauses = field(default_factory=lambda: EVERY_ROW)
@@ -430,7 +430,7 @@ def _row_update2(table: WatchedTable, event: str, old: Table | None, new: Table 
     if event == "modify":
         assert old is not None
         return _modification(table.columns, old, new)
-    return {event: table.told[event](new)}
+    return {event: table.row_encoders[event](new)}
 
 
 def _row_encoder(columns: Iterable[WatchedColumn], event: str) -> Row2:

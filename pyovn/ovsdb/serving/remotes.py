@@ -49,26 +49,39 @@ class RemoteOptions:
 PLAIN = RemoteOptions()
 
 
-def wanted_remotes(specs: Mapping[str, RemoteOptions], databases: Mapping[str, Database]) -> dict[str, RemoteOptions]:
+def wanted_remotes(
+    specs: Mapping[str, RemoteOptions], databases: Mapping[str, Database], relayed: Container[str] = ()
+) -> dict[str, RemoteOptions]:
     """Expand `specs`, the `--remote` arguments, into the current remotes and their options.
 
     An invalid `db:` argument yields no remotes. The options given with an argument override the options in the database
     rows that it refers to.
+
+    The rows of a `relayed` database are meant for its source. If they restrict some clients by a role, the others are
+    for the central daemons, and a firewall protects them there. The relay leaves those out.
     """
     wanted: dict[str, RemoteOptions] = {}
     for spec, options in specs.items():
         if not spec.startswith("db:"):
             wanted[spec] = options
             continue
-        try:
-            data, column, target = _resolve(spec, databases)
-        except RemoteSpecError:
-            continue
-        for row in data.rows.values():
-            for atom in elements(getattr(row, column.name)):
-                method, of_row = (atom, PLAIN) if target is None else _from_row(target.rows.get(atom))
-                wanted[method] = _combined(options, of_row, _database_of(spec))
+        listed = dict(_listed_remotes(spec, options, databases))
+        restricted = {method: each for method, each in listed.items() if each.role}
+        wanted |= restricted if restricted and _database_of(spec) in relayed else listed
     return {method: options for method, options in wanted.items() if method}
+
+
+def _listed_remotes(
+    spec: str, options: RemoteOptions, databases: Mapping[str, Database]
+) -> Iterator[tuple[str, RemoteOptions]]:
+    try:
+        data, column, target = _resolve(spec, databases)
+    except RemoteSpecError:
+        return
+    for row in data.rows.values():
+        for atom in elements(getattr(row, column.name)):
+            method, of_row = (atom, PLAIN) if target is None else _from_row(target.rows.get(atom))
+            yield method, _combined(options, of_row, _database_of(spec))
 
 
 def check_spec(spec: str, databases: Mapping[str, Database], awaited: Container[str] = ()) -> None:

@@ -32,11 +32,16 @@ from pyovn.ovsdb.serving.monitor import (
     view_of,
     view_with_conditions,
 )
+from pyovn.ovsdb.serving.pinned_ports import check_bindings
 from pyovn.ovsdb.serving.rbac import OPERATIONS
 from pyovn.ovsdb.serving.rights import DENIALS, check_operation, is_restricted, lock_denial, may_convert, sees
-from pyovn.ovsdb.serving.served import Served, ServerState
+from pyovn.ovsdb.serving.served import HeldReply, Served, ServerState
 from pyovn.ovsdb.serving.session import NOTIFICATION_END, Forwarded, Parked, Session, Watch, notification_start
+from pyovn.ovsdb.storage.group_commit import Stage
 
+_WRITING = frozenset((*OPERATIONS, "commit"))
+_END_OF_TRIAL = "end of trial"
+"""The tag of the error that rolls back a trial in which nothing has failed."""
 REQUESTS = counter("jsonrpc_request")
 TRANSACTIONS = counter("ovsdb_transaction")
 RESUMED = counter("ovsdb_monitor_resumed")
@@ -91,10 +96,41 @@ def cancel(server: ServerState, session: Session, params: Any) -> None:
             forwarded.cancel()
 
 
-def run_transaction(server: ServerState, session: Session, asked: Parked) -> Any:
-    """Run a transaction; returns its result, or None if it has to wait (again)."""
+def run_transaction(server: ServerState, session: Session, asked: Parked, own_tables: Sequence[str] = ()) -> None:
+    """Run a transaction, and reply to it once its commit is on disk. One that has to wait (again) is parked."""
     TRANSACTIONS.count += 1
     served = server.databases[asked.database]
+    position = served.history.end
+    last_commit = served.database.last_transaction_id
+    group = served.group
+    if group is not None:
+        group.is_served = True
+    try:
+        result = _result_of(server, session, served, asked)
+    finally:
+        if group is not None:
+            group.is_served = False
+    if result is None:
+        return
+
+    commits = int(served.database.last_transaction_id != last_commit)
+    reply = HeldReply(session, asked.ident, result, commits, own_tables)
+    if served.stage is Stage.COLLECTING:
+        served.held.append(reply)
+        session.held_replies += 1
+    else:
+        server.reply_to_transaction(served, reply, position)
+
+
+def may_write(operations: Sequence[Any]) -> bool:
+    """Whether a transaction may change a row or need a sync. A long one is not decoded to find that out."""
+    if isinstance(operations, Undecoded):
+        return True
+    return any(type(operation) is dict and str(operation.get("op")) in _WRITING for operation in operations)
+
+
+def _result_of(server: ServerState, session: Session, served: Served, asked: Parked) -> Any:
+    """The result of a transaction, or None if it has been parked."""
     elapsed_ms = (server.now() - asked.since) * 1000
     if isinstance(asked.operations, Undecoded) and not is_restricted(served, session):
         results = transact_in_batches(
@@ -141,8 +177,14 @@ def _run(
             return Comment("")
         return operation
 
-    run = [*operations, {"op": "abort"}] if is_trial else operations
-    return served.database.transact(run, parse=parse, elapsed_ms=elapsed_ms, holds_lock=server.holds(session))
+    def verify(transaction: Transaction) -> None:
+        check_bindings(transaction, session.actor)
+        if is_trial:
+            raise OvsdbError(_END_OF_TRIAL, "")
+
+    return served.database.transact(
+        operations, parse=parse, verify=verify, elapsed_ms=elapsed_ms, holds_lock=server.holds(session)
+    )
 
 
 def _failure_of_trial(
@@ -154,7 +196,7 @@ def _failure_of_trial(
     """
     outcome = _run(server, session, served, operations, 0.0, is_trial=True)
     assert outcome is not None
-    return outcome if len(outcome.results) < len(operations) else None
+    return None if outcome.error is None or outcome.error.tag == _END_OF_TRIAL else outcome
 
 
 def _next_timeout(parked: Parked, elapsed_ms: float) -> float:
@@ -197,19 +239,8 @@ def _transact(server: ServerState, session: Session, request: Request) -> Any:
     if served.forward is not None and any(_is_modifying(operation) for operation in operations):
         return _forward_to_source(server, session, request, served)
 
-    position = served.history.end
-    result = run_transaction(server, session, Parked(request.id, served.name, operations, server.now(), NEVER))
-    if result is None:
-        return None
-
-    # Omit the client's own rows from its update (see `own_rows`) only if this transaction committed. Otherwise
-    # `position` will belong to another client's commit.
-    if own_tables and served.history.end > position:
-        for watch in session.watches.values():
-            if watch.database == served.name:
-                watch.omitted[position] = own_tables
-    server.flush(session)
-    return result
+    run_transaction(server, session, Parked(request.id, served.name, operations, server.now(), NEVER), own_tables)
+    return None
 
 
 def _is_modifying(operation: Any) -> bool:
@@ -293,7 +324,7 @@ def _monitor_cond_since(server: ServerState, session: Session, request: Request)
 
     watch = _add_monitor(server, session, request, "update3")
     history = server.databases[watch.database].history
-    latest = history.told(watch.view.database.last_transaction_id)
+    latest = history.id_for_clients(watch.view.database.last_transaction_id)
     is_up_to_date = last_seen == latest and latest != NO_TRANSACTION
     position = history.end if is_up_to_date else history.after(last_seen)
     missed = None if position is None else _missed_changes(watch.view, history.since(position))
@@ -381,7 +412,7 @@ def _monitor_cond_change(server: ServerState, session: Session, request: Request
         view = shared
 
     download = rows_between(watch.view, view)
-    latest = served.history.told(view.database.last_transaction_id)
+    latest = served.history.id_for_clients(view.database.last_transaction_id)
     served.audience.change(watch, view)
     # An update without rows gives the client a transaction id from which it can resume with the new conditions.
     if download.sections or (view.form == "update3" and latest != NO_TRANSACTION):

@@ -77,6 +77,8 @@ class Scheduler:
         """The sessions that wait for a further monitor, or for other conditions."""
         self.other_requests: Queue = {}
         """The sessions whose next request is of any other kind."""
+        self.awaiting_disk: Queue = {}
+        """The sessions whose next request has to wait for a slow sync."""
         self.deferred_input: dict[Session, list[bytes]] = {}
         """Input for which there was no time when it arrived."""
 
@@ -90,6 +92,7 @@ class Scheduler:
         """Remove a session that has ended. If it is in the current round, the server skips it there."""
         for queue in (self.other_requests, self.later_monitors, self.first_monitors, self.next_round):
             queue.pop(session, None)
+        self.awaiting_disk.pop(session, None)
         self.deferred_input.pop(session, None)
 
     # Time
@@ -207,7 +210,8 @@ class Scheduler:
 
     def plan_keepalives(self, now: float) -> None:
         """Run the keep-alive timer while any client waits."""
-        if self.other_requests or self.later_monitors or self.first_monitors or self.deferred_input or self._downloads:
+        queued = self.other_requests or self.later_monitors or self.first_monitors or self.awaiting_disk
+        if queued or self.deferred_input or self._downloads:
             self.keepalive_at = min(self.keepalive_at, now + KEEPALIVE_S)
         else:
             self.keepalive_at = NEVER
@@ -215,6 +219,6 @@ class Scheduler:
     def take_keepalives(self) -> list[Session]:
         """Stop the keep-alive timer, and return the sessions that need a keep-alive."""
         self.keepalive_at = NEVER
-        queued = [*self.other_requests, *self.later_monitors, *self.first_monitors]
+        queued = [*self.other_requests, *self.later_monitors, *self.first_monitors, *self.awaiting_disk]
         waiting = dict.fromkeys([*queued, *self.deferred_input, *self._downloads])
         return [session for session in waiting if not session.slow]

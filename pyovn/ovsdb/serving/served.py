@@ -5,13 +5,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
-from typing import Any
+from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
 
-from pyovn import forward_members
 from pyovn.core.machine import Close, Reading
 from pyovn.core.timer_queue import TimerQueue
 from pyovn.ovsdb.engine.database import Database
@@ -24,11 +23,24 @@ from pyovn.ovsdb.serving.download import BATCH_ROWS, Download
 from pyovn.ovsdb.serving.encodings import Encodings, joined
 from pyovn.ovsdb.serving.monitor import View
 from pyovn.ovsdb.serving.session import Session, flush_watches
+from pyovn.ovsdb.storage.group_commit import GroupCommit, Stage
 
 Forward = Callable[[list[Any], Callable[[Reply], None]], Callable[[], None] | None]
 """A function that forwards the parameters of a `transact` request to another server and calls back with the reply. It
 may return a function that cancels the request.
 """
+
+
+class HeldReply(NamedTuple):
+    """The result of a transaction, which is sent after the updates for its commit."""
+
+    session: Session
+    ident: Any
+    result: list[Any]
+    commits: int
+    """1 if the transaction has changed any row, and otherwise 0."""
+    own_tables: Sequence[str]
+    """The tables whose new rows the client has asked not to be sent."""
 
 
 @dataclass(slots=True, eq=False)
@@ -43,6 +55,14 @@ class Served:
     audience: Audience = field(default_factory=Audience)
     sibling: Served | None = None
     """The same database on another server of this process, whose clients `list_watched` reports too."""
+    group: GroupCommit | None = None
+    """The commits that wait for a sync, if the database has a file."""
+    held: list[HeldReply] = field(default_factory=list)
+    """The replies that wait for that sync, in the order of their transactions."""
+
+    @property
+    def stage(self) -> Stage:
+        return Stage.IDLE if self.group is None else self.group.stage
 
 
 class ServerState:
@@ -106,6 +126,18 @@ class ServerState:
         self._busy[session] = None
         self._has_output = True
 
+    def reply_to_transaction(self, served: Served, reply: HeldReply, position: int) -> None:
+        """Queue a transaction's updates, and then its result. `position` is that of its commit in the history."""
+        session = reply.session
+        # Omit the client's own rows from its update (see `own_rows`) only if this transaction committed. Otherwise
+        # `position` will belong to another client's commit.
+        if reply.own_tables and reply.commits:
+            for watch in session.watches.values():
+                if watch.database == served.name:
+                    watch.omitted[position] = reply.own_tables
+        self.flush(session)
+        self.send(session, Reply(reply.ident, reply.result))
+
     def flush(self, session: Session) -> None:
         """Queue all monitor updates that the session has not been sent."""
         if session.watches:
@@ -142,6 +174,3 @@ class ServerState:
         if isinstance(robbed, Session):
             self.flush(robbed)
             self.send(robbed, Notify("stolen", [name]))
-
-
-forward_members(ServerState, tell_owner="notify_owner", tell_robbed="notify_stolen")

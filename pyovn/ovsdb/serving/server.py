@@ -23,6 +23,7 @@ from pyovn.ovsdb.bulk import LARGE, gc_paused
 from pyovn.ovsdb.engine.database import Committed, Database
 from pyovn.ovsdb.engine.history import History
 from pyovn.ovsdb.engine.lock import Locks
+from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.protocol import traffic
 from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, ProtocolError, Reply, Request, decode, encode
 from pyovn.ovsdb.protocol.reconnect import LATE_S
@@ -30,18 +31,22 @@ from pyovn.ovsdb.protocol.undecoded import decode_long
 from pyovn.ovsdb.serving.audience import Audience
 from pyovn.ovsdb.serving.monitor import CommitCache
 from pyovn.ovsdb.serving.rbac import Actor
-from pyovn.ovsdb.serving.request import answer, cancel, run_transaction
+from pyovn.ovsdb.serving.request import answer, cancel, may_write, run_transaction
 from pyovn.ovsdb.serving.rights import largest_request, may_lock
 from pyovn.ovsdb.serving.scheduler import MAX_OUTPUT_BYTES, Queue, Scheduler, is_writable
-from pyovn.ovsdb.serving.served import Forward, Served, ServerState
+from pyovn.ovsdb.serving.served import Forward, HeldReply, Served, ServerState
 from pyovn.ovsdb.serving.serverdb import forget, record, set_connected
 from pyovn.ovsdb.serving.session import Session, Share, Watch, is_local
+from pyovn.ovsdb.storage.group_commit import GroupCommit, Stage
 
 log = logging.getLogger("jsonrpc")
 
 COMMITS = counter("ovsdb_commit")
 
 PROBE_INTERVAL_S = 5.0
+
+RETRY_S = 0.1
+"""How long the timeout of a waiting transaction is put off while its database is being synced."""
 
 PROBE_BYTES = 200
 """A message of at most this size may be a probe, so it is decoded even while earlier requests wait."""
@@ -100,10 +105,12 @@ class Server(ServerState):
 
     # Adding and removing databases
 
-    def add_database(self, database: Database, *, forward: Forward | None = None) -> None:
+    def add_database(
+        self, database: Database, *, forward: Forward | None = None, group: GroupCommit | None = None
+    ) -> None:
         """Serve a database under its schema's name."""
         self.awaited.discard(database.schema.name)
-        self._serve(database, read_only=False, forward=forward)
+        self._serve(database, read_only=False, forward=forward, group=group)
 
     def await_database(self, name: str) -> None:
         """List a relayed database in `_Server` as not connected.
@@ -124,10 +131,10 @@ class Server(ServerState):
         else:
             self._withdraw(name)
 
-    def replace_database(self, database: Database) -> None:
+    def replace_database(self, database: Database, group: GroupCommit | None = None) -> None:
         """Replace the database of the same name; clients are treated as if it had been removed."""
         served = self._withdraw(database.schema.name)
-        self._serve(database, read_only=served.read_only, forward=served.forward)
+        self._serve(database, read_only=served.read_only, forward=served.forward, group=group)
 
     def set_connected(self, name: str, connected: bool) -> None:
         """Set a replicated database's `connected` column in `_Server`.
@@ -136,9 +143,13 @@ class Server(ServerState):
         """
         set_connected(self._own, name, connected)
 
-    def _serve(self, database: Database, *, read_only: bool, forward: Forward | None = None) -> None:
+    def _serve(
+        self, database: Database, *, read_only: bool, forward: Forward | None = None, group: GroupCommit | None = None
+    ) -> None:
         history = History(kept=self._remembers or forward is not None, count_rows=partial(_count_rows, database))
-        served = Served(database.schema.name, database, history, read_only, forward)
+        served = Served(database.schema.name, database, history, read_only, forward, group=group)
+        if group is not None:
+            group.on_end = partial(self._end_group, served)
         self.databases[served.name] = served
         for session in self.sessions.values():
             if not session.change_aware or (session.locks and not may_lock(self, session)):
@@ -166,6 +177,8 @@ class Server(ServerState):
 
     def _withdraw(self, name: str) -> Served:
         """Detach a database from the server and from all sessions."""
+        if group := self.databases[name].group:
+            group.finish()
         served = self.databases.pop(name)
         listeners = served.database.listeners
         listeners[:] = [listener for listener in listeners if getattr(listener, "served", None) is not served]
@@ -235,7 +248,7 @@ class Server(ServerState):
         if session is None or session in self._scheduler.first_monitors:
             return False
         return (
-            bool(session.frames or session.out)
+            bool(session.frames or session.out or session.held_replies)
             or session.download is not None
             or session in self._scheduler.deferred_input
         )
@@ -339,7 +352,7 @@ class Server(ServerState):
         COMMITS.count += 1
         cache = CommitCache()
         position = served.history.end
-        transaction_id = served.history.told(committed.transaction_id)
+        transaction_id = served.history.id_for_clients(committed.transaction_id)
         sessions = served.audience.sessions
         for watch, changes in served.audience.shares(committed.changes).items():
             watch.shares[position] = Share(changes, transaction_id, cache)
@@ -358,6 +371,7 @@ class Server(ServerState):
 
     def _retry_after_commits(self) -> None:
         """Retry waiting transactions until nothing new is committed."""
+        self.sync_commits()
         while self._new_commits:
             databases, self._new_commits = self._new_commits, set()
             self._untrimmed |= databases
@@ -365,6 +379,7 @@ class Server(ServerState):
                 self._run_for(session, self._retry, databases)
                 if not session.parked:
                     del self._blocked[session]
+            self.sync_commits()
 
     def _trim_histories(self) -> None:
         """Trim the commit histories.
@@ -383,6 +398,58 @@ class Server(ServerState):
                 if watch.database == name:
                     watch.sum_up(history.start)
         self._untrimmed.clear()
+
+    # Syncs
+
+    def sync_commits(self) -> None:
+        """Sync the commits that have been collected, and answer those whose sync has ended."""
+        for served in tuple(self.databases.values()):
+            if served.group is not None and served.group.stage is not Stage.IDLE:
+                served.group.advance()
+
+    def _end_group(self, served: Served, error: OvsdbError | None) -> None:
+        """Send the replies that have waited for a sync, and let the waiting requests go on."""
+        if error is not None:
+            log.error("%s", error)
+        held, served.held = served.held, []
+        for reply in held:
+            position = served.history.end
+            if error is None:
+                served.database.announce(reply.commits)
+            reply.session.held_replies -= 1
+            if reply.session.port in self.sessions:
+                self.reply_to_transaction(served, reply if error is None else _failed(reply, error), position)
+
+        scheduler = self._scheduler
+        scheduler.other_requests.update(scheduler.awaiting_disk)
+        scheduler.awaiting_disk.clear()
+        self._has_output = True
+
+    def _must_wait_for_disk(self, session: Session, message: Message | None) -> bool:
+        """Prepare for a message, so that it sees nothing that is not on disk, and overtakes no earlier write.
+
+        None stands for a large message that has not been decoded.
+        """
+        unsynced = [served for served in self.databases.values() if served.stage is not Stage.IDLE]
+        if not unsynced or (message is not None and _is_probe(message, may_be_barrier=False)):
+            return False
+        target = self._written_database(message)
+        if target is not None and target.stage is Stage.COLLECTING:
+            # The session's earlier writes may wait for another database's disk.
+            return any(reply.session is session for served in unsynced if served is not target for reply in served.held)
+
+        self.sync_commits()
+        if session.held_replies:
+            return True
+        if message is None:
+            return any(served.stage is Stage.SYNCING for served in unsynced)
+        return target is not None and target.stage is Stage.SYNCING
+
+    def _written_database(self, message: Message | None) -> Served | None:
+        if not isinstance(message, Request) or message.method != "transact" or not may_write(message.params[1:]):
+            return None
+        name = message.params[0]
+        return self.databases.get(name) if isinstance(name, str) else None
 
     # Requests
 
@@ -410,8 +477,9 @@ class Server(ServerState):
             session.frames.extend(frames)
             self._answer_some(session, None)
             return
+        awaits_disk = session in self._scheduler.awaiting_disk
         for frame in frames:
-            if len(frame) <= PROBE_BYTES and _is_probe(message := decode(frame)):
+            if len(frame) <= PROBE_BYTES and _is_probe(message := decode(frame), may_be_barrier=not awaits_disk):
                 self._handle(session, message)
             else:
                 session.frames.append(frame)
@@ -443,6 +511,9 @@ class Server(ServerState):
         while session.frames and session.closing is None:
             frame = session.frames[0]
             message = decode(frame) if len(frame) <= LARGE else None
+            if self._must_wait_for_disk(session, message):
+                scheduler.awaiting_disk[session] = None
+                break
             queue = scheduler.queue_for(session, message)
             has_waited = queue is from_queue
             if not scheduler.may_answer(session, message, queue, self._now, has_waited=has_waited, answered=answered):
@@ -498,14 +569,14 @@ class Server(ServerState):
         """Retry the session's waiting transactions on `databases`, or on all databases if it is None."""
         parked, session.parked = session.parked, []
         for request in parked:
-            if session.closing is None and (databases is None or request.database in databases):
-                result = run_transaction(self, session, request)
-                if result is not None:
-                    self._has_output = True
-                    self.flush(session)
-                    self.send(session, Reply(request.ident, result))
-            else:
+            if session.closing is not None or (databases is not None and request.database not in databases):
                 session.parked.append(request)
+            elif self.databases[request.database].stage is Stage.SYNCING and may_write(request.operations):
+                session.parked.append(request._replace(due=max(request.due, self._now + RETRY_S)))
+            else:
+                run_transaction(self, session, request)
+        if len(session.parked) < len(parked):
+            self._has_output = True
 
     # Sessions
 
@@ -586,16 +657,25 @@ class Server(ServerState):
             self.notify_owner(name, new_owner)
 
 
+def _failed(reply: HeldReply, error: OvsdbError) -> HeldReply:
+    """The reply to a transaction whose group could not be synced."""
+    has_failed = any(result is not None and "error" in result for result in reply.result)
+    result = reply.result if has_failed else [*reply.result, error.to_json()]
+    return reply._replace(result=result, commits=0)
+
+
 def _count_rows(database: Database) -> int:
     return sum(len(data.rows) for data in database.tables.values())
 
 
-def _is_probe(message: Message) -> bool:
+def _is_probe(message: Message, *, may_be_barrier: bool) -> bool:
     """Whether a message is an inactivity probe or its reply.
 
-    An `echo` with another id keeps its place, because it may be a barrier.
+    An `echo` with another id than upstream's may be a barrier, and so keeps its place. But it never waits for a disk.
     """
-    return isinstance(message, Reply) or (isinstance(message, Request) and message.method == message.id == "echo")
+    if isinstance(message, Request) and message.method == "echo":
+        return message.id == "echo" or not may_be_barrier
+    return isinstance(message, Reply)
 
 
 @dataclass(frozen=True, slots=True)

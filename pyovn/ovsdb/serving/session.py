@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from pyovn import forward_members
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.ovsdb.change import Change
@@ -89,13 +88,13 @@ class Forwarded:
 class Session:
     """The state of one client connection.
 
-    `heard` is the time of the client's last activity, and a `probe_interval_s` of 0 disables probes. `orderly` means
-    that the session is being closed without an error. `frames` queues the requests that have not been handled yet.
+    `active_at` is the time of the client's last activity, and a `probe_interval_s` of 0 disables probes. `orderly`
+    means that the session is being closed without an error. `frames` queues the requests that wait to be handled.
     """
 
     port: int
     peer: str
-    heard: float
+    active_at: float
     probe_interval_s: float = 0.0
     read_only: bool = False
     actor: Actor = ANYBODY
@@ -117,6 +116,8 @@ class Session:
     """A relay source's replies to forwarded transactions. They are held until the updates that preceded them have been
     queued.
     """
+    held_replies: int = 0
+    """The number of its transactions whose replies wait for a sync."""
     own_tables: Sequence[str] = ()
     """The tables that `omit_own_rows` has named for the next transaction."""
     download: Iterator[bytes] | None = None
@@ -126,14 +127,14 @@ class Session:
 
     def note_activity(self, now: float) -> None:
         """Record that the client is alive."""
-        self.heard = now
+        self.active_at = now
         self.probed = False
 
     def probe_due(self) -> float:
         """The time to send an inactivity probe or, if one was sent, the deadline for its reply."""
         if not self.probe_interval_s:
             return NEVER
-        since = self.probed_at if self.probed else self.heard
+        since = self.probed_at if self.probed else self.active_at
         return since + self.probe_interval_s
 
     def due(self) -> float:
@@ -157,7 +158,7 @@ def flush_watches(session: Session, histories: dict[str, History]) -> None:
         if watch.missed:
             watch.sum_up(history.end)
             if update := watch.view.compose(watch.missed.values()):
-                _queue(session, watch, history.told(watch.view.database.last_transaction_id), [update])
+                _queue(session, watch, history.id_for_clients(watch.view.database.last_transaction_id), [update])
             watch.missed.clear()
         for position, share in watch.shares.items():
             parts = watch.view.parts(share.changes, share.cache, watch.omitted.get(position, ()))
@@ -189,6 +190,3 @@ def notification_start(watch: Watch, transaction_id: str) -> bytes:
 def notification(watch: Watch, transaction_id: str, update: bytes) -> bytes:
     """An update notification in the monitor's format, encoded."""
     return notification_start(watch, transaction_id) + update + NOTIFICATION_END
-
-
-forward_members(Session, hear="note_activity")

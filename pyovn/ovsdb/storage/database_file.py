@@ -24,8 +24,10 @@ from pyovn.ovsdb.engine.insertions import checking_reader
 from pyovn.ovsdb.engine.tabledata import TableData
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.row import Table, make, tables_for
+from pyovn.ovsdb.storage.group_commit import GroupCommit, Stage
 from pyovn.ovsdb.storage.log import Contents, File, Log, Reader, Storage, Total, decode, encode, records
 from pyovn.ovsdb.storage.record import pieces_of_file, record_of, row_from_json, snapshot, snapshot_pieces
+from pyovn.ovsdb.storage.sync_rules import SyncRule, never
 
 Classes = Mapping[str, type[Table]]
 FindClasses = Callable[[DatabaseSchema], Classes]
@@ -79,21 +81,37 @@ class DatabaseFile:
         """The records that were committed during the compaction in progress."""
         self._compaction: Generator[None, None, None] | None = None
         self._is_closed = False
-        self.database.journal = self._append
+        self.must_sync: SyncRule = never
+        """Chooses the commits that are synced although they do not ask for it."""
+        self._before_group = (0, 0)
+        """The end of the log, and the number of late records, before the commits that wait for a sync."""
+        self._attach(self.database)
+
+    def _attach(self, database: Database) -> None:
+        self.database = database
+        database.journal = self._append
+        self.group = GroupCommit(database, self.log.sync, self._discard_group)
 
     def _append(self, committed: Committed) -> None:
+        if self.group.stage is Stage.IDLE:
+            self._before_group = (self.log.end, len(self._late))
         record = record_of(self.database, committed, encoded=True)
+        written = b""
         if record:
             # Put `_date` first, because scripts that strip the time stamps with text tools expect them before the
             # tables.
             stamped = {"_date": self._world.now_ms(), "_is_diff": True, **record}
-            written = self.log.append(stamped, durable=committed.durable)
-            if self._compaction is not None:
-                self._late.append(written)
-        elif committed.durable:
-            # Sync even though nothing changed, because a durable transaction may depend on earlier commits that are not
-            # on disk yet.
-            self.log.sync()
+            written = self.log.append(stamped)
+        # A durable transaction is synced even if nothing has changed, because it may depend on earlier commits.
+        if committed.durable or (written and self.must_sync(committed)):
+            self.group.require_sync()
+        if written and self._compaction is not None:
+            self._late.append(written)
+
+    def _discard_group(self) -> None:
+        end, late_records = self._before_group
+        self.log.go_back_to(end)
+        del self._late[late_records:]
 
     def compact(self, comment: str) -> None:
         """Run a whole `compaction` without pausing: replace the file by the schema and one record with all rows."""
@@ -104,7 +122,8 @@ class DatabaseFile:
         """Compact the file in short steps, one for each `next`.
 
         Transactions may run between the steps: they are written to the old file and, at the end, appended to the new
-        file. The old file is in use until the last step, and stays in use if compaction fails with `OvsdbError`.
+        file. No step may run while `group` has commits. The old file is in use until the last step, and stays in use if
+        compaction fails with `OvsdbError`.
         """
         self._check_idle()
         self._compaction = steps = self._compact(self._world.storage, comment, self._late)
@@ -144,13 +163,13 @@ class DatabaseFile:
         If the rows violate the new schema, `OvsdbError` is raised and nothing has changed.
         """
         self._check_idle()
+        self.group.finish()
         database = converted(self.database, schema, self._world)
         data = snapshot(database, self._world.now_ms(), "converted")
         with _replacement(self._world.storage, self.path) as file:
             _write(file, data)
         self.database.journal = None
-        self.database = database
-        database.journal = self._append
+        self._attach(database)
         self._use(file, len(data))
         return database
 
@@ -168,6 +187,7 @@ class DatabaseFile:
 
     def close(self) -> None:
         """Close and unlock the file; later commits are not stored, and a compaction in progress fails."""
+        self.group.finish()
         self._is_closed = True
         if self._compaction is not None:
             self._compaction.close()

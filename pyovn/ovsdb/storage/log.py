@@ -337,11 +337,8 @@ class Log:
             return ""
         return str(_io_error(f"{self.name}: an earlier write may be lost", self._broken))
 
-    def append(self, record: dict[str, Any], *, durable: bool) -> bytes:
-        """Append a record and return its encoded bytes.
-
-        If `durable`, sync the file before returning. Raises `OvsdbError` on failure.
-        """
+    def append(self, record: dict[str, Any]) -> bytes:
+        """Append a record and return its encoded bytes. Raises `OvsdbError` on failure."""
         self._check_trusted()
         data = encode(record)
         try:
@@ -355,8 +352,6 @@ class Log:
         self._must_truncate = False
         WRITES.count += 1
         self.end += len(data)
-        if durable:
-            self.sync()
         return data
 
     def sync(self) -> None:
@@ -399,6 +394,12 @@ class Log:
     def distrust(self, error: OSError) -> None:
         """Stop writing: a commit written from now on could be lost in a crash."""
         self._broken = error
+
+    def go_back_to(self, end: int) -> None:
+        """Try to remove the records after an offset, which no client will hear of."""
+        self.end = end
+        self._must_truncate = True
+        self._try_clear_tail()
 
     def cut(self) -> None:
         """Make the next `append` first truncate everything after the last complete record."""

@@ -1,1 +1,1 @@
-"""The parts of the command `pyovn lab`, whose entry point is `subcommands/lab.py`."""
+"""The parts of the command `pyovn lab`, whose module is `subcommands/lab.py`."""

@@ -2,14 +2,8 @@
 
 from __future__ import annotations
 
-import os
-import sys
-
 from pyovn.cli.client import CommandError
-from pyovn.cli.options import Options
-from pyovn.cli.why.invocation import QuestionRun
-from pyovn.command_io.ctl import connect
-from pyovn.core.listing import some_of
+from pyovn.commands.call import Call
 from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.diagnostics.model.database.forks import fork_of
 from pyovn.diagnostics.model.database.scratch import rows_without_flows
@@ -18,38 +12,22 @@ from pyovn.lab.cloud_copy.importing import copy_cloud
 from pyovn.lab.cloud_copy.network import CloudCopy
 from pyovn.lab.mistake import Mistake
 from pyovn.programs.lab.terminal import progress
-from pyovn.programs.subcommands.why import ThisHost
-
-PASSED_ON = ("nb", "sb", "outside", "private-key", "certificate", "ca-cert")
 
 
-def start_copy(options: Options) -> CloudCopy | None:
-    """The copy, or None after an error has been printed."""
-    copies: list[CloudCopy] = []
-
-    def start(call: QuestionRun) -> int:
-        call.bundle = [(name, value) for name in ("nb", "sb") for value in options.all(name)]
-        try:
-            copies.append(_copy(call))
-        except Mistake as error:
-            raise CommandError(str(error)) from None
-        finally:
-            progress()
-        return 0
-
-    words = [f"--{name}={value}" for name in PASSED_ON for value in options.all(name)]
-    QuestionRun(os.environ, sys.stdout, sys.stderr, connect, ThisHost()).run("pyovn lab", "", words, start)
-    return copies[0] if copies else None
+def start_copy(call: Call) -> CloudCopy:
+    """Raises one of the errors that end a command."""
+    try:
+        return _copy(call)
+    except Mistake as error:
+        raise CommandError(str(error)) from None
+    finally:
+        call.close()
+        progress()
 
 
-def _copy(call: QuestionRun) -> CloudCopy:
-    catalog = call.zones().catalog
-    if len(catalog.zones) > 1:
-        names = some_of([zone.northbound.name for zone in catalog.zones], 3)
-        raise CommandError(f"the lab copies one zone; --nb=PATH#TEXT reads only the paths with TEXT. There are {names}")
-    (zone,) = catalog.zones
-    northbound, _ = zone.northbound.load()
-    found = catalog.load_southbound(zone)
+def _copy(call: Call) -> CloudCopy:
+    source, found = call.databases.only_zone("a copy")
+    northbound, _ = source.load()
     southbound = None if found is None else rows_without_flows(found[0])
     if southbound is None:
         call.note(
@@ -63,4 +41,4 @@ def _copy(call: QuestionRun) -> CloudCopy:
             f"{fork} patches ovn-northd, and the copy compiles the flows by upstream's rules, so packets may "
             "fare differently"
         )
-    return copy_cloud(rows_without_flows(northbound), southbound, call.outside(), progress)
+    return copy_cloud(rows_without_flows(northbound), southbound, call.databases.outside(), progress)

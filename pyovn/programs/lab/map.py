@@ -18,7 +18,8 @@ from pyovn.diagnostics.tools.map.site import Site
 from pyovn.diagnostics.tools.map.view import View
 from pyovn.lab.cloud import Cloud
 from pyovn.ovsdb.store import Store
-from pyovn.programs.subcommands.map import LOOPBACK, Questions
+from pyovn.programs.map_server import Questions
+from pyovn.programs.subcommands.map import LOOPBACK
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.schemas import nb, sb
@@ -35,7 +36,7 @@ class LabMap:
         self._view = View(*self._copies(), is_live=True)
         self._loop = Loop()
         network = Network(self._loop, ovs_paths(os.environ).rundir)
-        questions = Questions(self._loop, self._view, (), {})
+        questions = Questions(self._loop, self._view)
         service = Service(network, Site(self._view, questions.ask, self._metrics, (), questions.ask_briefly))
         self._listener = listen_on(network, f"ptcp:0:{LOOPBACK}", service.accept)
         self.address = f"http://{LOOPBACK}:{self._listener.port}/"

@@ -11,6 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from pyovn.cli.options import Options
+from pyovn.commands.call import Call
 from pyovn.core.printable import printable
 from pyovn.lab.compute import Compute
 from pyovn.lab.dry_run import DryRun
@@ -67,12 +68,11 @@ def open_saved(file: str, options: Options, use: Use) -> int:
     return use(network, topology, options)
 
 
-def open_copy(options: Options, use: Use) -> int:
+def open_copy(call: Call, options: Options, use: Use) -> int:
     """Open the prompt on a copy of the cloud whose databases `--nb` and `--sb` name. Returns the exit status."""
     from pyovn.programs.lab.copy import start_copy
 
-    copy = start_copy(options)
-    return 2 if copy is None else use(copy, None, options)
+    return use(start_copy(call), None, options)
 
 
 def _use_real(topology: Topology, options: Options) -> int:

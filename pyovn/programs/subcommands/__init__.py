@@ -1,5 +1,5 @@
-"""The subcommands of `pyovn`, one in each module; `programs/pyovn.py` lists them.
+"""The commands of `pyovn` that need a real machine, one in each module. `pyovn/commands/__init__.py` lists them.
 
-A module is imported only when its subcommand runs. It connects the logic in `pyovn.cli` to this machine's sockets,
-files and terminal, and its function returns the exit status.
+The man pages are built from these modules before the web server's library is installed, so `map` and `metrics` import
+their servers only when they run.
 """

@@ -5,12 +5,13 @@ process.
 from __future__ import annotations
 
 import re
-import sys
-from collections.abc import Sequence
 from functools import partial
 from itertools import groupby
 from textwrap import indent
 
+from pyovn.cli.options import Option
+from pyovn.commands.call import Call
+from pyovn.commands.syntax import Syntax
 from pyovn.lab.network import Network
 from pyovn.lab.page.page import Page, PageSites, read_page
 from pyovn.lab.page.player import Played, Verdict
@@ -24,14 +25,12 @@ usage: pyovn demo [-v]
 
 Show a small network, in which a connection is dropped, explained and repaired.
 Then run five tutorials on simulated hosts, with the code of the real daemons, and check all output.
-
-  -v, --verbose  show every command of the tutorials with its output
-  -h, --help     display this help message
 """
+SYNTAX = Syntax(USAGE, (Option("verbose", short="v", help="show every command of the tutorials with its output"),))
 NEXT = """
 What next?
   pyovn lab                       a prompt on such a network: `vm1 ping db2`, `why vm1 db2`, `map`, `help`
-  pyovn map --nb="$(pyovn sample broken-openstack)"
+  pyovn map --sample=broken-openstack
                                   the map of a small real OpenStack, with its faults
   pyovn demo --verbose            the tutorials with every command and its output
   pyovn lab PAGE.md               run the commands of a saved tutorial or blog post
@@ -41,18 +40,11 @@ What next?
 HEADING = re.compile(r"#{1,2} (.+)")
 
 
-def main(words: Sequence[str]) -> int:
-    """Run the command line `pyovn demo WORDS…`; returns the exit status."""
-    if set(words) & {"-h", "--help"}:
-        sys.stdout.write(USAGE)
-        return 0
-    unknown = [word for word in words if word not in ("-v", "--verbose")]
-    if unknown:
-        sys.stderr.write(f"pyovn demo: {unknown[0]}: unknown option; --help lists them\n")
-        return 2
+def run(call: Call) -> int:
+    call.refuse_operands()
     prepare()
     try:
-        results = _show_network(), _play_all(verbose=bool(words))
+        results = _show_network(), _play_all(verbose="verbose" in call.options)
     except KeyboardInterrupt:
         return 1
     say(NEXT)
@@ -103,7 +95,3 @@ def _show_network() -> bool:
 def _heading_above(page: Page, played: Played) -> str:
     above = page.text.split("\n")[: played.step.line - 1]
     return next((found[1] for text in reversed(above) if (found := HEADING.fullmatch(text))), "")
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

@@ -5,30 +5,73 @@ The network is simulated in this process, or built from real daemons in Linux na
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
 from pyovn.cli.getopt import OptionError
-from pyovn.cli.options import Option, Options, parse_options
+from pyovn.cli.options import Option, Options, options_of
+from pyovn.commands import databases
+from pyovn.commands.call import Call
+from pyovn.commands.syntax import Syntax
 from pyovn.programs.lab.terminal import prepare, refuse, say
 
 if TYPE_CHECKING:
     from pyovn.programs.lab.prompt import Use
 
 OPTIONS = (
-    Option("quiet", short="q"), Option("json"), Option("command", "required", "c"), Option("example", "optional"),
-    Option("real", "optional"), Option("yes", short="y"), Option("help", short="h"),
-    *(Option(name, "required") for name in ("nb", "sb", "outside", "private-key", "certificate", "ca-cert")),
-    *(Option(name, "required") for name in ("serve", "at", "timeout", "srcdir")), Option("detach"), Option("tcp"),
-    Option("stop"),
-)  # fmt: skip
-NEEDS = {"sb": "nb", "outside": "nb", "detach": "serve", "tcp": "serve", "stop": "at", "timeout": "at"}
+    Option(
+        "command",
+        "required",
+        "c",
+        "run LINE instead of opening the prompt; may be repeated. Lines may also come from standard input",
+        "LINE",
+    ),
+    Option(
+        "quiet",
+        short="q",
+        help="with pages: print only the commands that differ from the page, and the summary; "
+        "with --serve: no greeting",
+    ),
+    Option("json", help="print JSON: a list of pages, or an object for each line of the prompt"),
+    Option("example", "optional", metavar="yaml", help="print the topology file of the default network"),
+    Option(
+        "outside",
+        "required",
+        metavar="FILE",
+        help="with a copy: corrections to the model of the physical networks; see `pyovn outside`",
+    ),
+    *(Option(name, "required", metavar="DIR", help="see above") for name in ("serve", "at", "srcdir")),
+    Option("detach", help="with --serve: go into the background once the lab is ready"),
+    Option(
+        "tcp", help="with --serve: the databases also listen on free ports of 127.0.0.1, for every user of this machine"
+    ),
+    Option("stop", help="with --at: end the lab"),
+    Option(
+        "timeout",
+        "required",
+        "t",
+        "with --at: how long to wait for each answer (default: 300); "
+        f"with a copy: how long a server may be silent (default: {databases.MAX_SILENCE_S})",
+        "SECS",
+    ),
+    Option(
+        "real",
+        "optional",
+        metavar="path",
+        help="as root: start real daemons in Linux namespaces, which are removed at the end. "
+        "With `path`, they are the programs found on PATH, such as Open vSwitch's and OVN's",
+    ),
+    Option("yes", short="y", help="with --real: do not ask for confirmation"),
+)
+PAGE_OPTIONS = ("-q", "--quiet", "--json", "--real", "--real=path", "-y", "--yes")
+"""The options that go with pages."""
+NEEDS = {"detach": "serve", "tcp": "serve", "stop": "at"}
 """The options that have no meaning without another one."""
 EXCLUDES = {
     "serve": ("at", "srcdir", "real", "example"),
-    "at": ("srcdir", "nb", "real", "example"),
-    "srcdir": ("command", "nb", "real", "example"),
+    "at": ("srcdir", *databases.SOURCE_OPTIONS, "real", "example"),
+    "srcdir": ("command", *databases.SOURCE_OPTIONS, "real", "example"),
 }
 """The options that name a directory, each with those that it rules out."""
 USAGE = """\
@@ -40,38 +83,27 @@ usage: pyovn lab [OPTION...]                      a prompt on a small network in
        pyovn lab --serve=DIR [OPTION...] [FILE]   offer the network's sockets in DIR to other programs, instead of a prompt
        pyovn lab --at=DIR [OPTION...]             a prompt on the lab that is served in DIR
        pyovn lab --srcdir=DIR                     write the schemas and links that the fixtures of ovsdbapp look for
-
-  -c LINE           run LINE instead of opening the prompt; may be repeated. Lines may also come from standard input
-  -q, --quiet       with pages: print only the commands that differ from the page, and the summary; with --serve: no greeting
-  --json            print JSON: a list of pages, or an object for each line of the prompt
-  --example[=yaml]  print the topology file of the default network
-  --nb=DB, --sb=DB  the databases to copy: files, a directory, an archive or servers. They are only read
-  --outside=FILE    with --nb: corrections to the model of the physical networks; see `pyovn outside`
-  --private-key=FILE, --certificate=FILE, --ca-cert=FILE
-                    with --nb: the identity for ssl: servers
-  --detach          with --serve: go into the background once the lab is ready
-  --tcp             with --serve: the databases also listen on free ports of 127.0.0.1, for every user of this machine
-  --stop            with --at: end the lab
-  --timeout=SECS    with --at: how long to wait for each answer (default: 300)
-  --real            as root: start real daemons in Linux namespaces, which are removed at the end
-  --real=path       the same with the programs found on PATH, such as Open vSwitch's and OVN's
-  -y, --yes         with --real: do not ask for confirmation
-  -h, --help        display this help message
-
+"""  # noqa: E501
+NOTES = """\
 The exit status is that of the last line. With pages, it is 0 if every command ran
 and printed the page's output. Additional columns in the output are allowed.
-"""  # noqa: E501
+"""
+SYNTAX = Syntax(
+    USAGE,
+    OPTIONS,
+    NOTES,
+    databases.declare_options(
+        nb="the northbound database to copy, or a directory or an archive with both. The databases are only read",
+        sb="the southbound database to copy",
+    ),
+    keeps_running=True,
+)
 
 
-def main(words: Sequence[str], pages: Sequence[str] = ()) -> int:
-    """Run the command line `pyovn lab WORDS…`; returns the exit status.
-
-    If it names no file, the tutorial `pages` are run.
-    """
+def run(call: Call) -> int:
     prepare()
     try:
-        options = parse_options(words, OPTIONS)
-        return _run(options, options.operands or pages)
+        return _run(call, options_of(call.given, call.words))
     except OptionError as error:
         return refuse(f"{error}; --help lists the options")
     except KeyboardInterrupt:
@@ -82,11 +114,9 @@ def main(words: Sequence[str], pages: Sequence[str] = ()) -> int:
 # lab.
 
 
-def _run(options: Options, files: Sequence[str]) -> int:
-    if "help" in options:
-        say(USAGE)
-        return 0
+def _run(call: Call, options: Options) -> int:
     _check(options)
+    _check_copy(call)
     if "at" in options:
         from pyovn.programs.lab.client import visit
 
@@ -95,7 +125,7 @@ def _run(options: Options, files: Sequence[str]) -> int:
         from pyovn.programs.lab.srcdir import write_srcdir
 
         return write_srcdir(options.last("srcdir", ""))
-    return _run_here(options, files)
+    return _run_here(call, options)
 
 
 def _check(options: Options) -> None:
@@ -117,7 +147,23 @@ def _check(options: Options) -> None:
                 raise OptionError(f"--{name} does not go with --{other}")
 
 
-def _run_here(options: Options, files: Sequence[str]) -> int:
+def _is_copy(call: Call) -> bool:
+    return bool(call.databases.given(databases.NORTHBOUND))
+
+
+def _check_copy(call: Call) -> None:
+    if _is_copy(call):
+        if call.words or "real" in call.options:
+            raise OptionError("--nb starts a simulated copy of a cloud, so it goes with neither a file nor --real")
+        return
+    misplaced = [name for name in call.options if name in (*databases.SOURCE_OPTIONS, "outside")]
+    if misplaced:
+        raise OptionError(f"--{misplaced[0]} needs --nb with the name of a database")
+    if "timeout" in call.options and "at" not in call.options:
+        raise OptionError("--timeout needs --at or --nb")
+
+
+def _run_here(call: Call, options: Options) -> int:
     from pyovn.lab.lab_file import is_saved_lab
     from pyovn.lab.topology_file import SMALL, SUFFIXES
     from pyovn.lab.topology_formats import parse, written
@@ -127,11 +173,12 @@ def _run_here(options: Options, files: Sequence[str]) -> int:
     if "example" in options:
         say(written(parse(SMALL)[0], as_yaml=options.last("example", "") == "yaml"))
         return 0
-    wants_network = any(name in options for name in ("command", "nb", "serve"))
+    files = call.words
+    wants_network = _is_copy(call) or "command" in options or "serve" in options
     names_network = any(file.lower().endswith(SUFFIXES) or is_saved_lab(file) for file in files)
     if files and not wants_network and not names_network:
         return play_pages(files, options)
-    start = _source(options, files)
+    start = _source(call, options)
     if "serve" in options:
         from pyovn.programs.lab.server import serve
 
@@ -139,15 +186,14 @@ def _run_here(options: Options, files: Sequence[str]) -> int:
     return start(converse)
 
 
-def _source(options: Options, files: Sequence[str]) -> Callable[[Use], int]:
+def _source(call: Call, options: Options) -> Callable[[Use], int]:
     """The function that starts the network which the command line names."""
     from pyovn.lab.lab_file import is_saved_lab
     from pyovn.programs.lab.prompt import open_copy, open_prompt, open_saved
 
-    if "nb" in options:
-        if options.operands or "real" in options:
-            raise OptionError("--nb starts a simulated copy of a cloud, so it goes with neither a file nor --real")
-        return partial(open_copy, options)
+    if _is_copy(call):
+        return partial(open_copy, call, options)
+    files = call.words
     if len(files) > 1:
         raise OptionError("the interactive lab accepts one topology file and no tutorial pages")
     if files and is_saved_lab(files[0]):

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Sequence
+from collections.abc import Iterable
 
+from pyovn.cli.client import CommandError
+from pyovn.commands.call import Call
+from pyovn.commands.syntax import Syntax
 from pyovn.samples import SAMPLES
 
 USAGE = """\
@@ -12,24 +14,21 @@ usage: pyovn sample openstack|broken-openstack|kubernetes
 
 Print the directory with the databases of a small real cloud, the one that the manual shows.
 broken-openstack has the faults that the guide for OpenStack explains.
-Pass the directory as --nb to the other commands, for example:
+The other commands take the same names as --sample, for example:
 
-  pyovn map --nb="$(pyovn sample broken-openstack)"
-  pyovn lab --nb="$(pyovn sample openstack)"
-  pyovn why --nb="$(pyovn sample kubernetes)" shop/client-n1 shop/web-n2 tcp/80
-
-  -h, --help  display this help message
+  pyovn map --sample=broken-openstack
+  pyovn lab --sample=openstack
+  pyovn why --sample=kubernetes shop/client-n1 shop/web-n2 tcp/80
 """
-WRONG = 2
+SYNTAX = Syntax(USAGE)
 
 
-def main(words: Sequence[str]) -> int:
-    """Run the command line `pyovn sample WORDS…`; returns the exit status."""
-    if set(words) & {"-h", "--help"}:
-        sys.stdout.write(USAGE)
-        return 0
-    if len(words) != 1 or words[0] not in SAMPLES:
-        sys.stderr.write(f"pyovn sample: name one cloud: {', '.join(SAMPLES)}\n")
-        return WRONG
-    sys.stdout.write(f"{SAMPLES[words[0]]}\n")
+def completions(call: Call) -> Iterable[str]:
+    return () if call.words else SAMPLES
+
+
+def run(call: Call) -> int:
+    if len(call.words) != 1 or call.words[0] not in SAMPLES:
+        raise CommandError(f"name one cloud: {', '.join(SAMPLES)}")
+    call.out.write(f"{SAMPLES[call.words[0]]}\n")
     return 0

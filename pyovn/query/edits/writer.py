@@ -210,7 +210,7 @@ class Writer(Generic[U]):
         before = self._refused.get(key)
         self._is_lost |= before is None
         if before is None or before.reason != reason:
-            self._log.warning("%s commit failed, %s: %s", self.name, key.row, reason)
+            self._log.warning("%s commit failed, %s: %s", self.name, key.row, reason, extra={"quotes_rows": True})
         retry_s = min(2 * before.retry_s, RETRY_MAX_S) if before else RETRY_S
         self._refused[key] = Refusal(reason, now + retry_s, retry_s)
 

@@ -16,6 +16,7 @@ import zlib
 from collections.abc import Callable
 from typing import BinaryIO
 
+from pyovn.core.file_text import text_of
 from pyovn.core.paths import lock_file_of
 from pyovn.ovsdb.storage.database_file import FindClasses, World
 from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
@@ -30,8 +31,6 @@ LOCK_MODE = 0o600
 HEAD_BYTES = 4096
 """The first bytes of a file, which show its format."""
 MAX_SCHEMA_BYTES = 16 << 20
-JSON_PADDING = b" \t\r\n\0\xef\xbb\xbf\xfe\xff"
-"""The bytes that may precede a JSON object: white space and byte order marks, in UTF-8, UTF-16 and UTF-32."""
 
 _FIXED_BITS = 0xF000_C000_0000_0000_0000
 _VERSION_4 = 0x4000_8000_0000_0000_0000
@@ -116,7 +115,7 @@ class Disk:
             head = file.read(HEAD_BYTES)
             if len(head) < HEAD_BYTES:
                 return head
-            if head.lstrip(JSON_PADDING).startswith(b"{"):
+            if text_of(head).lstrip().startswith("{"):
                 return head + file.read(MAX_SCHEMA_BYTES)
             content = _unpacked(head)
             if content and not content.startswith((MAGIC, CLUSTER_MAGIC)):

@@ -195,12 +195,18 @@ def attach(program: int, ifindex: int, hook: int = INGRESS) -> None:
         raise _failure(_PROG_ATTACH, result)
 
 
+def replace(program: int, old: int, ifindex: int, hook: int) -> None:
+    """Put a program in the place of an attached one. Unlike `attach`, this waits for no RCU grace period."""
+    _must(_PROG_ATTACH, _ATTACHING, ifindex, program, hook, _REPLACE, old, 0, 0)
+
+
 def detach(program: int, ifindex: int, hook: int = INGRESS) -> bool:
     """Detach a program; False if it was not attached."""
     return _call(_PROG_DETACH, _ATTACHING, ifindex, program, hook, 0, 0, 0, 0)[0] == 0
 
 
 _ATTACHING = "IIIIIIQ"
+_REPLACE = 1 << 2
 _BEFORE = 1 << 3
 
 

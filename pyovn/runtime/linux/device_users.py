@@ -8,8 +8,6 @@ namespaces.
 
 from __future__ import annotations
 
-import os
-import struct
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
@@ -19,8 +17,8 @@ from typing import NamedTuple
 from pyovn.core.machine import NEVER
 from pyovn.packet.flow import ETH_VLAN
 from pyovn.runtime.linux import links
-from pyovn.runtime.linux.namespaces import OWN, other_namespaces, within
-from pyovn.runtime.linux.netlink import DUMP, LINKS, TRAFFIC_CONTROL, Netlink, Watch, attribute, attributes
+from pyovn.runtime.linux.namespaces import OWN, id_of, other_namespaces, within
+from pyovn.runtime.linux.netlink import DUMP, LINKS, TRAFFIC_CONTROL, Netlink, Watch, attributes
 
 TYPE_AND_VLAN_ID = 0xFFFF0FFF
 """The bits of a VLAN tag that select the VLAN device: the Ethernet type and the VLAN id, without the priority."""
@@ -32,11 +30,8 @@ containers.
 _DELETE_QDISC = 37
 _NEW_FILTER = 44
 _DELETE_FILTER = 45
-_GET_NAMESPACE_ID = 90
 _VLAN_ID = 1
 _VLAN_PROTOCOL = 5
-_NETNSA_NSID = 1
-_NETNSA_FD = 3
 
 
 class Sharing(IntEnum):
@@ -143,7 +138,7 @@ def _upper_links_in(namespace: str) -> list[links.Link]:
     with closing(netlink):
         stacked = [link for link in _stacked_links(netlink) if links.IFLA_LINK_NETNSID in link.attributes]
         # Ask for the id only after the dump, which assigns it.
-        own_id = _id_of_own_namespace(netlink) if stacked else b""
+        own_id = id_of(netlink, OWN) if stacked else b""
     return [link for link in stacked if link.attributes[links.IFLA_LINK_NETNSID] == own_id]
 
 
@@ -155,17 +150,6 @@ def _stacked_links(netlink: Netlink) -> Iterator[links.Link]:
             link = links.parse(reply.body)
             if link.info.get(links.IFLA_INFO_KIND) in (b"vlan\0", *_SHARING) and links.IFLA_LINK in link.attributes:
                 yield link
-
-
-def _id_of_own_namespace(netlink: Netlink) -> bytes:
-    """The IFLA_LINK_NETNSID by which a socket's namespace refers to this thread's."""
-    header = bytes(4)
-    descriptor = os.open(OWN, os.O_RDONLY | os.O_CLOEXEC)
-    try:
-        (reply,) = netlink.request(_GET_NAMESPACE_ID, header + attribute(_NETNSA_FD, struct.pack("=I", descriptor)))
-    finally:
-        os.close(descriptor)
-    return dict(attributes(reply.body[len(header) :]))[_NETNSA_NSID]
 
 
 def _tag_of(vlan: links.Link) -> int:

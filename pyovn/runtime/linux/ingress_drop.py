@@ -15,14 +15,13 @@ import struct
 from contextlib import suppress
 
 from pyovn.runtime.linux.device_users import TYPE_AND_VLAN_ID, Sharing, Uppers
-from pyovn.runtime.linux.netlink import ACK, CREATE, DUMP, REQUEST, Netlink, attribute, attributes
+from pyovn.runtime.linux.netlink import ACK, CREATE, DUMP, NETFILTER, REQUEST, Netlink, attribute, attributes
 
 log = logging.getLogger("netdev")
 
 TABLE = b"ovs-vswitchd"
 CHAIN = b"from-"
 
-_NETFILTER = 12
 _NFTABLES = 10
 _NETDEV = 5
 _BATCH_BEGIN = 0x10
@@ -137,7 +136,7 @@ class Barrier:
         An owned table is not removed when the host flushes its ruleset.
         """
         if self._netlink is None:
-            netlink = Netlink(_NETFILTER)
+            netlink = Netlink(NETFILTER)
             try:
                 self._lasts = _own(netlink)
             except OSError:

@@ -1,6 +1,6 @@
 """Attaches the eBPF programs of ovs-vswitchd to network devices, with tcx or, before Linux 6.6, as tc filters.
 
-The programs stay attached when the process ends.
+The programs stay attached when the process ends. A device has at most one of them at each hook.
 """
 
 from __future__ import annotations
@@ -8,36 +8,19 @@ from __future__ import annotations
 import errno
 import os
 import socket
-import struct
 from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 
-from pyovn.runtime.linux import bpf
+from pyovn.runtime.linux import bpf, tc_filters
 from pyovn.runtime.linux.namespaces import other_namespaces, within
-from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute, attributes
 
 FAMILY = "ov_"
-"""The name prefix of ovs-vswitchd's eBPF programs and maps."""
-_OURS = FAMILY, "ovs_ports", "ovs_flows"
-"""The name prefixes that identify ovs-vswitchd's eBPF programs, including those of pyovn 26.3.0."""
-
-_NEW_QDISC = 36
-_NEW_FILTER = 44
-_DELETE_FILTER = 45
-_GET_FILTER = 46
-_MESSAGE = struct.Struct("=B3xiIII")
-_NUMBER = struct.Struct("=I")
-_CLSACT_HANDLE = 0xFFFF0000
-_CLSACT = 0xFFFFFFF1
-_PARENTS = {bpf.INGRESS: 0xFFFFFFF2, bpf.EGRESS: 0xFFFFFFF3}
-_HANDLE = 0x6F7673
-_FIRST_FOR_ALL_PROTOCOLS = 1 << 16 | 0x0300
-_KIND = 1
-_OPTIONS = 2
-_DESCRIPTOR = 6
-_FLAGS = 8
-_ID = 11
-_DIRECT_ACTION = 1
+"""The name prefix of the eBPF datapath's programs and maps."""
+GUARD = "ovg_"
+"""The same for the kernel module's guard."""
+_DATAPATH = FAMILY, "ovs_ports", "ovs_flows"
+"""The name prefixes that identify the eBPF datapath's programs, including those of pyovn 26.3.0."""
+_OURS = GUARD, *_DATAPATH
 
 
 def attach(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
@@ -46,17 +29,42 @@ def attach(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
     Does nothing if it is already attached.
     """
     with _programs(ifindex, hook) as (former, _):
-        if [*map(bpf.id_of, former)] == [bpf.id_of(program)]:
-            return
-        try:
-            bpf.attach(program, ifindex, hook)
-        except bpf.BpfError as error:
-            if error.errno != errno.EINVAL:
-                raise
-            _add_filter(program, ifindex, hook)
-        for each in former:
-            if bpf.id_of(each) != bpf.id_of(program):
-                bpf.detach(each, ifindex, hook)
+        if [*map(bpf.id_of, former)] != [bpf.id_of(program)]:
+            _replace(former, program, ifindex, hook, may_follow=False)
+
+
+def attach_early(program: int, ifindex: int) -> bool:
+    """Like `attach`, but also overtake the programs that were attached ahead of this one since.
+
+    Returns whether the program runs first. Before Linux 6.6, it follows a tc filter of another kind at priority 1.
+    """
+    if is_first(program, ifindex):
+        return True
+    bpf.detach(program, ifindex)
+    with _programs(ifindex) as (former, _):
+        _replace(former, program, ifindex, bpf.INGRESS, may_follow=True)
+    return is_first(program, ifindex)
+
+
+def _replace(former: list[int], program: int, ifindex: int, hook: int, *, may_follow: bool) -> None:
+    if len(former) == 1 and bpf.id_of(former[0]) in bpf.attached(ifindex, hook)[:1]:
+        bpf.replace(program, former[0], ifindex, hook)
+        return
+    try:
+        bpf.attach(program, ifindex, hook)
+    except bpf.BpfError as error:
+        if error.errno != errno.EINVAL:
+            raise
+        tc_filters.put(program, ifindex, hook, may_follow=may_follow)
+    for each in former:
+        if bpf.id_of(each) != bpf.id_of(program):
+            bpf.detach(each, ifindex, hook)
+
+
+def is_first(program: int, ifindex: int, hook: int = bpf.INGRESS) -> bool:
+    """Whether an eBPF program is attached, and no other program or filter runs before it."""
+    in_order = bpf.attached(ifindex, hook) or tc_filters.program_ids(ifindex, hook)
+    return bpf.id_of(program) in in_order[:1]
 
 
 def exchange(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
@@ -66,16 +74,17 @@ def exchange(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
             attach(program, ifindex, hook)
 
 
-def detach(ifindex: int, but: int = -1) -> bool:
-    """Detach ovs-vswitchd's eBPF programs from a device's ingress, except the program with descriptor `but`; returns
-    whether any was detached.
+def detach(ifindex: int, but: int = -1, *, names: str | tuple[str, ...] = _DATAPATH) -> bool:
+    """Detach the eBPF programs with these name prefixes from a device's ingress, except the program with descriptor
+    `but`; returns whether any was detached.
     """
     with _programs(ifindex) as (ours, _):
-        doomed = [each for each in ours if but < 0 or bpf.id_of(each) != bpf.id_of(but)]
+        named = [each for each in ours if bpf.name_of(each).startswith(names)]
+        doomed = [each for each in named if but < 0 or bpf.id_of(each) != bpf.id_of(but)]
         has_filter = sum(bpf.detach(each, ifindex) for each in doomed) < len(doomed)
     if has_filter:
-        with suppress(OSError), closing(Netlink()) as netlink:
-            netlink.request(_DELETE_FILTER, _filter(ifindex, bpf.INGRESS))
+        with suppress(OSError):
+            tc_filters.remove(ifindex)
     return bool(doomed)
 
 
@@ -115,7 +124,7 @@ def _programs(ifindex: int, hook: int = bpf.INGRESS) -> Iterator[tuple[list[int]
     """Yield the descriptors of ovs-vswitchd's eBPF programs on a device, and the number of other tools' programs and
     filters.
     """
-    filters = _filters(ifindex, hook)
+    filters = tc_filters.program_ids(ifindex, hook)
     ours = []
     every = [*bpf.attached(ifindex, hook), *filters]
     with ExitStack() as opened:
@@ -126,27 +135,3 @@ def _programs(ifindex: int, hook: int = bpf.INGRESS) -> Iterator[tuple[list[int]
                 if bpf.name_of(program).startswith(_OURS):
                     ours.append(program)
         yield ours, len(every) - len(ours)
-
-
-def _filters(ifindex: int, hook: int) -> list[int]:
-    """For each tc filter of a device: the id of its eBPF program if ovs-vswitchd added the filter, otherwise 0."""
-    ids = []
-    with suppress(OSError), closing(Netlink()) as netlink:
-        for reply in netlink.request(_GET_FILTER, _MESSAGE.pack(0, ifindex, 0, _PARENTS[hook], 0), DUMP):
-            options = dict(attributes(dict(attributes(reply.body[_MESSAGE.size :])).get(_OPTIONS, b"")))
-            if handle := _MESSAGE.unpack_from(reply.body)[2]:
-                ids.append(_NUMBER.unpack(options[_ID])[0] if handle == _HANDLE and _ID in options else 0)
-    return ids
-
-
-def _filter(ifindex: int, hook: int) -> bytes:
-    return _MESSAGE.pack(0, ifindex, _HANDLE, _PARENTS[hook], _FIRST_FOR_ALL_PROTOCOLS) + attribute(_KIND, b"bpf\0")
-
-
-def _add_filter(program: int, ifindex: int, hook: int) -> None:
-    with closing(Netlink()) as netlink:
-        with suppress(FileExistsError):
-            qdisc = _MESSAGE.pack(0, ifindex, _CLSACT_HANDLE, _CLSACT, 0) + attribute(_KIND, b"clsact\0")
-            netlink.request(_NEW_QDISC, qdisc, CREATE | EXCLUSIVE)
-        options = attribute(_DESCRIPTOR, _NUMBER.pack(program)) + attribute(_FLAGS, _NUMBER.pack(_DIRECT_ACTION))
-        netlink.request(_NEW_FILTER, _filter(ifindex, hook) + attribute(_OPTIONS, options), CREATE)

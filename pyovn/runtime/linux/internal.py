@@ -19,7 +19,6 @@ from pyovn.runtime.linux.links import Link, by_index, by_name
 from pyovn.runtime.linux.netdev import LinkState, NetdevError, name_field, refusal, set_up, silence, unless_missing
 from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute
 
-_VETH_INFO_PEER = 1
 _LONGEST = 65535
 """The MTU of the near end. It is the maximum, so that only the far end's MTU limits frames."""
 _PURPOSE = b"Open vSwitch's end of internal port "
@@ -43,9 +42,7 @@ class InternalPorts:
             return
         near = near_end(name)
         peer = by_index() + attribute(links.IFLA_IFNAME, name_field(name) + b"\0")
-        settings = attribute(links.IFLA_MTU, _NUMBER.pack(_LONGEST)) + links.link_info(
-            b"veth", attribute(_VETH_INFO_PEER, peer)
-        )
+        settings = attribute(links.IFLA_MTU, _NUMBER.pack(_LONGEST)) + links.veth_info(peer)
         try:
             self._netlink.request(links.RTM_NEWLINK, by_name(near) + settings, CREATE | EXCLUSIVE)
             self._netlink.request(

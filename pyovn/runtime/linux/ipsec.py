@@ -14,13 +14,13 @@ from pyovn.runtime.linux.netlink import DUMP, Netlink, Watch, attributes
 IN, OUT = 0, 1
 """The policy directions XFRM_POLICY_IN and XFRM_POLICY_OUT."""
 
-_GET_POLICY = 0x15
+GET_POLICY = 0x15
 _GET_DEFAULT = 0x28
 _EXPIRY_GROUP = 0x2
-_POLICY_GROUP = 0x8
+POLICY_GROUP = 0x8
 _TEMPLATES = 5
 _INTERFACE_ID = 31
-_BLOCK = 1
+BLOCK = 1
 _POLICY = struct.Struct("@16s16s2s2s4xHBBBiI12Q8xBB0Q")
 """struct xfrm_userpolicy_info: the selector, lifetimes, direction and action."""
 
@@ -66,7 +66,7 @@ class Policies:
         self._selectors: list[Selector] | None = None
         self._known: dict[Traffic, bool] = {}
         try:
-            self._watch = Watch(_EXPIRY_GROUP | _POLICY_GROUP, socket.NETLINK_XFRM)
+            self._watch = Watch(_EXPIRY_GROUP | POLICY_GROUP, socket.NETLINK_XFRM)
         except OSError as error:
             if error.errno != errno.EPROTONOSUPPORT:
                 raise
@@ -107,7 +107,7 @@ def _read_selectors() -> list[Selector]:
     """
     try:
         with closing(Netlink(socket.NETLINK_XFRM)) as netlink:
-            policies = netlink.request(_GET_POLICY, b"", DUMP)
+            policies = netlink.request(GET_POLICY, b"", DUMP)
             return [*_blocked_by_default(netlink), *filter(None, (_selector(reply.body) for reply in policies))]
     except OSError:
         return [Selector(IN), Selector(OUT)]
@@ -116,7 +116,7 @@ def _read_selectors() -> list[Selector]:
 def _blocked_by_default(netlink: Netlink) -> Iterator[Selector]:
     """The directions in which packets without a policy are dropped (`ip xfrm policy setdefault`)."""
     inward, _, outward, *_ = netlink.request(_GET_DEFAULT, bytes(4))[0].body
-    return (Selector(direction) for direction, action in ((IN, inward), (OUT, outward)) if action == _BLOCK)
+    return (Selector(direction) for direction, action in ((IN, inward), (OUT, outward)) if action == BLOCK)
 
 
 def _selector(policy: bytes) -> Selector | None:
@@ -129,7 +129,7 @@ def _selector(policy: bytes) -> Selector | None:
     if (
         protocol not in (0, socket.IPPROTO_UDP)
         or _INTERFACE_ID in attrs
-        or (action != _BLOCK and _TEMPLATES not in attrs)
+        or (action != BLOCK and _TEMPLATES not in attrs)
     ):
         return None
     size = 4 if family == socket.AF_INET else 16

@@ -31,6 +31,7 @@ IFF_UP = 0x1
 IFF_RUNNING = 0x40
 _IFINFOMSG = struct.Struct("=BxHiII")
 _IFADDRMSG = struct.Struct("=4xI")
+_VETH_INFO_PEER = 1
 _RTM_GETADDR = 22
 _IFA_ADDRESS = 1
 _IFA_LOCAL = 2
@@ -80,6 +81,11 @@ def by_name(name: str, flags: int = 0) -> bytes:
 def link_info(kind: bytes, data: bytes = b"") -> bytes:
     """The attribute with a device's driver and its settings."""
     return attribute(IFLA_LINKINFO, attribute(IFLA_INFO_KIND, kind) + (data and attribute(IFLA_INFO_DATA, data)))
+
+
+def veth_info(peer: bytes) -> bytes:
+    """Like `link_info`, for a veth pair. `peer` describes the other end, and begins like a request."""
+    return link_info(b"veth", attribute(_VETH_INFO_PEER, peer))
 
 
 def get(netlink: Netlink, request: bytes) -> Link:

@@ -4,13 +4,18 @@ from __future__ import annotations
 
 import errno
 import os
+import struct
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 
 from pyovn.runtime.libc import libc
+from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
 
 OWN = "/proc/thread-self/ns/net"
 _CLONE_NEWNET = 0x40000000
+_GET_NAMESPACE_ID = 90
+_NETNSA_NSID = 1
+_NETNSA_FD = 3
 
 
 @contextmanager
@@ -32,6 +37,27 @@ def within(file: str) -> Iterator[None]:
             yield
         finally:
             setns(own.fileno(), _CLONE_NEWNET)
+
+
+@contextmanager
+def within_id(namespace_id: bytes) -> Iterator[None]:
+    """Like `within`, for the namespace that this one knows by an id."""
+    with closing(Netlink()) as netlink:
+        for file in other_namespaces():
+            if id_of(netlink, file) == namespace_id:
+                with within(file):
+                    yield
+                return
+    raise OSError(errno.ENOENT, "neither a mount nor a process of the namespace is visible")
+
+
+def id_of(netlink: Netlink, file: str) -> bytes:
+    """The id by which a socket's namespace refers to the one at path `file`, as in IFLA_LINK_NETNSID."""
+    header = bytes(4)
+    with open(file, "rb", buffering=0) as namespace:
+        request = header + attribute(_NETNSA_FD, struct.pack("=I", namespace.fileno()))
+        (reply,) = netlink.request(_GET_NAMESPACE_ID, request)
+    return dict(attributes(reply.body[len(header) :]))[_NETNSA_NSID]
 
 
 def other_namespaces() -> Iterator[str]:

@@ -29,6 +29,7 @@ _SIOCGIFHWADDR = 0x8927
 _SIOCGIFINDEX = 0x8933
 _SIOCSIFTXQLEN = 0x8943
 _SIOCETHTOOL = 0x8946
+_ETHTOOL_STXCSUM = 0x17
 _ETHTOOL_GFLAGS = 0x25
 _ETHTOOL_SFLAGS = 0x26
 _ETH_FLAG_LRO = 1 << 15
@@ -224,6 +225,12 @@ def disable_lro(name: str) -> None:
         if request[1] & _ETH_FLAG_LRO:
             request[0], request[1] = _ETHTOOL_SFLAGS, request[1] & ~_ETH_FLAG_LRO
             _ioctl(_SIOCETHTOOL, name, pointer)
+
+
+def disable_transmit_offloads(name: str) -> None:
+    """Make the kernel finish checksums and segmentation before a frame enters the device; `OSError` if that fails."""
+    request = array("I", (_ETHTOOL_STXCSUM, 0))
+    _ioctl(_SIOCETHTOOL, name, struct.pack("P", request.buffer_info()[0]))
 
 
 def wait_for_rtnl() -> None:

@@ -30,6 +30,9 @@ IPV6_ADDRESSES = 0x100
 IPV6_ROUTES = 0x400
 TRAFFIC_CONTROL, IPV6_RULES, NEXTHOPS = 0x8, 0x40000, 0x80000000
 """Multicast groups for `Watch`."""
+NETFILTER = 12
+NFTABLES = 0x40
+"""The protocol family of netfilter, and its multicast group for changes to nftables."""
 
 ERROR, DONE = 2, 3
 """The types of the messages that end a reply."""

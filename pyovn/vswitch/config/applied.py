@@ -4,7 +4,7 @@ of the number of ports.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TypeAlias, TypeVar
 
@@ -15,7 +15,7 @@ from pyovn.vswitch.config.wanted import WantedBridge, WantedPort, is_universal
 from pyovn.vswitch.effects import Examined
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.ofproto import Ofproto
-from pyovn.vswitch.model.port import BridgePort, Kind
+from pyovn.vswitch.model.port import BridgePort, Kind, TunnelConfig
 from pyovn.vswitch.model.port_numbers import PortNumbers
 from pyovn.vswitch.sessions.session import Agent
 from pyovn.vswitch.spanning_tree.tree import SpanningTree
@@ -143,6 +143,12 @@ class AppliedConfig:
     """The latest `next_cfg` that has been applied."""
     unreported: dict[str, None] = field(default_factory=dict)
     """The interfaces whose state has to be written to the database, as an ordered set of names."""
+    has_changed_tunnels: bool = True
+    """Whether a tunnel was added, changed or removed since the host has last reset this."""
+    require_block: Callable[[TunnelConfig], None] | None = None
+    """The host's check before a tunnel joins its bridge. It raises `PortPending` or `DatapathError` while the tunnel
+    asks for IPsec but could carry plain text.
+    """
     links_at: float = NEVER
     """The next deadline of LACP or a spanning tree."""
     host_statistics: Mapping[str, str] | None = None
@@ -185,6 +191,7 @@ def note(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
     _put(state.mtus, name, port.mtu if port and wanted.kind.is_device and not follows else None)
     _put(state.followers, name, port if follows else None)
     state.has_new_mtus |= wanted.kind.is_device
+    applied.has_changed_tunnels |= wanted.kind.is_tunnel
     applied.unreported[name] = None
     if wanted.peer:
         applied.unreported[wanted.peer] = None

@@ -210,8 +210,8 @@ def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
         wanted.peer,
         wanted.tunnel,
         wanted.vlan,
-        up=device.up,
-        admin_up=device.up,
+        up=device.link_up,
+        admin_up=device.admin_up,
         mtu=device.mtu,
         ifindex=device.ifindex,
         created=now,
@@ -239,6 +239,8 @@ def _add(applied: AppliedConfig, state: BridgeState, entry: PortState, port: Bri
     A failed port is tried again when the host's devices change.
     """
     try:
+        if port.tunnel is not None and applied.require_block is not None:
+            applied.require_block(port.tunnel)
         add_port(applied.ofproto, state.bridge, port)
     except PortPending:
         entry.opening = True

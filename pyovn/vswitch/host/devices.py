@@ -183,6 +183,8 @@ class PacketPort:
         self.ignored_tags: frozenset[int] = frozenset()
         """The outer VLAN tags, each as TPID and VLAN id in one integer, whose frames `read` skips."""
         self._sock = sock
+        self._primary_name = sock.getsockname()[0]
+        """The device's own name, because `name` may be an alternative one."""
         self._queues: dict[int, socket.socket] = {}
 
     def fileno(self) -> int:
@@ -194,7 +196,8 @@ class PacketPort:
 
         The kernel unbinds the socket permanently when the device is deleted or moved.
         """
-        return bool(self._sock.getsockname()[0] == self.name)
+        current_name = self._sock.getsockname()[0]
+        return bool(current_name) and current_name == self._primary_name
 
     def read(self) -> list[bytes | OffloadedFrame]:
         """Read a batch of frames. This does not detect a deleted device; `is_bound` does."""

@@ -35,9 +35,10 @@ from pyovn.vswitch.effects import (
 from pyovn.vswitch.host.netdev_status import Survey
 from pyovn.vswitch.host.old_filters import OldFilters
 from pyovn.vswitch.host.provider import Provider
-from pyovn.vswitch.host.shaping import shape
+from pyovn.vswitch.host.qdisc_watch import QdiscWatch
+from pyovn.vswitch.host.shaping import has_lost_queues, shape
 from pyovn.vswitch.model.port import Kind
-from pyovn.vswitch.model.qos import Qos
+from pyovn.vswitch.model.qos import NOOP, Qos
 from pyovn.vswitch.switch import Switch
 
 ALL_PORTS_CHECKED = counter("ofproto_reinit_ports")
@@ -61,6 +62,8 @@ class _Device:
     """The name of the device that has the port's QoS queues."""
     link: LinkState
     qos: Qos | None = None
+    has_queues: bool = False
+    """Whether `qos` has given the device a qdisc."""
     is_unread: bool = False
     """Whether the last attempt to read `link` has failed."""
     is_unshaped: bool = False
@@ -91,6 +94,8 @@ class PortDevices:
         self._survey = Survey(switch, worker)
         self._watch = netlink.Watch(netlink.LINKS)
         self._retrying = Chore(worker, self._retry)
+        self._qdiscs: QdiscWatch | None = None
+        """Exists once a port has had queues."""
 
     def follow_host(self) -> None:
         """Start following the host's notifications, and polling what it does not announce."""
@@ -160,6 +165,8 @@ class PortDevices:
     def close(self) -> None:
         self._watch.close()
         self._survey.close()
+        if self._qdiscs is not None:
+            self._qdiscs.close()
 
     def _tell(self, name: str, event: object) -> None:
         """Pass an event about a device to the `Switch`, unless that has closed the device.
@@ -193,7 +200,7 @@ class PortDevices:
         self.open[name] = device
         link = device.link
         self._refusals.pop(name, None)
-        self._tell(name, DeviceOpened(mac_number(link.mac), link.mtu, link.ifindex, link.up))
+        self._tell(name, DeviceOpened(mac_number(link.mac), link.mtu, link.ifindex, link.up, link.running))
         if refused:
             self._tell(name, DeviceSet(refused))
 
@@ -258,14 +265,25 @@ class PortDevices:
 
     async def _shape(self, name: str, qos: Qos | None) -> None:
         refused = ""
+        if qos is not None and self._qdiscs is None:
+            self._qdiscs = QdiscWatch(self._worker, self._restore_queues)
         if (device := self.open.get(name)) is not None:
             device.qos, refused = qos, await in_worker(shape, device.queued, qos, device.link.mtu)
             if refused and not device.is_unshaped:
                 log.warning("%s", refused)
+            device.has_queues = not refused and qos is not None and qos.kind != NOOP
             device.is_unshaped = netdev.is_shortage(refused)
             if device.is_unshaped:
                 self._retry_later()
         self._tell(name, DeviceShaped(refused))
+
+    async def _restore_queues(self, ifindexes: Collection[int] | None) -> None:
+        for name, device in list(self.open.items()):
+            may_have_changed = ifindexes is None or device.link.ifindex in ifindexes or device.queued != name
+            if device.has_queues and may_have_changed and await in_worker(has_lost_queues, device.queued):
+                log.warning("%s: another program has replaced the queues of its QoS; setting them up again", name)
+                await in_worker(shape, device.queued, None)
+                await self._shape(name, device.qos)
 
     async def _lose_if_open(self, name: str, device: _Device | None, reason: str) -> None:
         if name in self.open and device in (None, self.open[name]):

@@ -171,6 +171,12 @@ def _classes(kernel: Netlink, device: int) -> Iterator[tuple[int, dict[int, byte
         yield _HEADER.unpack_from(reply.body)[2], dict(attributes(reply.body[_HEADER.size :]))
 
 
+def has_lost_queues(name: str) -> bool:
+    """Whether a device exists, but lacks the class that `shape` puts above all queues."""
+    total_rate, _ = queues_of(name) or (0, {})
+    return not total_rate and read_link(name) is not None
+
+
 def queues_of(name: str) -> tuple[int, dict[int, tuple[Class, Usage]]] | None:
     """The total rate of a device's queues in bytes per second, and each queue by number.
 

@@ -39,6 +39,7 @@ class Takeover:
         self._steps = None if flows is None else self._replace(flows, delete)
         self._has_begun = False
         self._ofproto.is_taking_over = self._delays_barriers
+        self._ofproto.has_inherited_flows = self._has_inherited_flows
         self._is_configured = False
 
     def configured(self) -> None:
@@ -50,6 +51,9 @@ class Takeover:
         yet.
         """
         return self._steps is not None and self._has_waited()
+
+    def _has_inherited_flows(self) -> bool:
+        return self._steps is not None
 
     def _delays_barriers(self) -> bool:
         return self.is_renewing() or (bool(self._old_filters.with_flows) and self._has_waited())

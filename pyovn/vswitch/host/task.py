@@ -17,6 +17,9 @@ from pyovn.daemons.real.program import Process
 from pyovn.runtime.io.worker import Chore, Worker, in_worker, run_blocking
 from pyovn.schemas.vswitch import OpenvSwitch
 from pyovn.vswitch.config.collectors import pending_exports
+from pyovn.vswitch.datapath.ebpf.provider import EbpfProvider
+from pyovn.vswitch.datapath.module.finisher import remove_guard
+from pyovn.vswitch.datapath.module.provider import ModuleProvider
 from pyovn.vswitch.effects import (
     CloseBridge,
     CloseDevice,
@@ -37,6 +40,7 @@ from pyovn.vswitch.host.bridge_sessions import Sessions
 from pyovn.vswitch.host.choice import has_leftovers, open_provider
 from pyovn.vswitch.host.collectors import Collectors
 from pyovn.vswitch.host.dummy.devices import Dummies
+from pyovn.vswitch.host.encrypted_tunnels import EncryptedTunnels
 from pyovn.vswitch.host.host_claim import RETRY_S, HostClaim
 from pyovn.vswitch.host.link_worker import LinkWorker
 from pyovn.vswitch.host.port_devices import PortDevices
@@ -86,7 +90,9 @@ class SwitchTask:
         self._held: list[OpenBridge | Connect] = []
         """The requests that wait for the worker's changes, so that controllers see all ports from the start."""
         self._collectors = Collectors()
+        self._encrypted = EncryptedTunnels(switch, self.worker, process.paths.rundir, self._end_short_cuts)
         if dummies is None:
+            switch.applied.require_block = self._encrypted.require_block
             self._devices.follow_host()
             Chore(self.worker, _import_openflow).request()
             switch.is_host_busy = self._is_busy
@@ -97,6 +103,10 @@ class SwitchTask:
         self._choosing = Chore(self.worker, self._choose_again)
         self.is_final = False
         """Whether to delete the kernel's datapath when this process exits."""
+        self.removes_guard = False
+        """Whether to remove the kernel module's guard and the tunnels' blocks when this process exits, because another
+        switch will follow.
+        """
         process.at_exit.append(self.close)
 
     def turn(self, now: float) -> bool:
@@ -112,12 +122,14 @@ class SwitchTask:
         has_news = self._carry_out() or has_output
         if self._claim.is_held and not self.switch.leads and not self.worker.changes:
             self._claim.release()
+            self._encrypted.stand_by()
         if self._provider is not None:
             with LeftOut(lambda: "the upkeep of the datapath"):
                 if not self._has_begun and self.switch.is_settled:
                     self._has_begun = True
                     self.worker.submit(self._provider.release_stale_ports)
                 self._provider.turn(now)
+            self._encrypted.turn()
         return self.worker.turn(now) or has_news
 
     def due(self) -> float:
@@ -135,6 +147,10 @@ class SwitchTask:
             provider_due,
         )
 
+    def unguarded_ports(self) -> dict[str, str]:
+        """The reason for each port of the kernel module that lacks the guard, by name."""
+        return self._provider.guard.unguarded.copy() if isinstance(self._provider, ModuleProvider) else {}
+
     def close(self) -> None:
         """Close the provider and all sockets.
 
@@ -144,7 +160,12 @@ class SwitchTask:
         self.worker.close()
         self._links.close()
         if self._provider is not None:
-            self._provider.close(is_final=self.is_final)
+            # eBPF programs would go on forwarding beside the switch that follows.
+            must_vanish = self.removes_guard and isinstance(self._provider, EbpfProvider)
+            self._provider.close(is_final=self.is_final or must_vanish)
+        if self.removes_guard and isinstance(self._provider, ModuleProvider):
+            remove_guard()
+        self._encrypted.close(lifts_blocks=self._dummies is None and (self.is_final or self.removes_guard))
         self._intake.close()
         self._sessions.close()
         self._devices.close()
@@ -152,6 +173,10 @@ class SwitchTask:
             self._collectors.send(export)
         self._collectors.close()
         self._claim.release()
+
+    async def _end_short_cuts(self) -> None:
+        if isinstance(self._provider, EbpfProvider):
+            await self._provider.end_short_cuts()
 
     def _is_busy(self) -> bool:
         return bool(self.worker.changes) or any(

@@ -117,6 +117,8 @@ class Ofproto:
     """All megaflows, with their dependencies."""
     is_setting_links: Callable[[], bool] = bool
     """Whether the host has yet to set a device up or down for a port modification. Barriers wait for that."""
+    has_inherited_flows: Callable[[], bool] = bool
+    """Whether the datapath still forwards by the flows of a previous process."""
     is_taking_over: Callable[[], bool] = bool
     """Returns whether the datapath still has flows of a previous process that are about to be deleted. These may
     contradict the OpenFlow tables.

@@ -20,20 +20,11 @@ from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.sessions.notices import flows_changed, forward_request, port_changed
 from pyovn.vswitch.sessions.packets import check_packet, send_packet
-from pyovn.vswitch.sessions.session import Call, Handlers, OpenBundle, Session
+from pyovn.vswitch.sessions.session import Call, Committed, Handlers, OpenBundle, Session
 from pyovn.vswitch.tables.additions import Additions
 from pyovn.vswitch.tables.flow_mods import check_table, flow_mod
 from pyovn.vswitch.tables.group_mods import group_mod, meter_mod
 from pyovn.vswitch.tables.transaction import Transaction
-
-
-class Committed(Message, frozen=True):
-    """A marker at the head of a session's queue.
-
-    It makes the reply to a commit wait for the revalidator, like a barrier.
-    """
-
-    bundle_id: int
 
 
 def _change(call: Call, message: Any) -> Steps:
@@ -132,8 +123,8 @@ def _control(call: Call, message: of.BundleControl) -> Steps:
     call.reply(of.BundleControl(number, of.BundleKind(kind + 1), 0))
 
 
-def _confirm(call: Call, message: Committed) -> Message:
-    return of.BundleControl(message.bundle_id, of.BundleKind.COMMIT_REPLY, 0)
+def _confirm(call: Call, message: Committed) -> None:
+    call.confirm(of.BundleControl(message.bundle_id, of.BundleKind.COMMIT_REPLY, 0))
 
 
 def _add(call: Call, message: of.BundleAdd) -> None:

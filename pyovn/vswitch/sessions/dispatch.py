@@ -10,7 +10,6 @@ all other requests wait for it, so none sees a half-changed table. Messages that
 from __future__ import annotations
 
 import logging
-from functools import partial
 
 from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
@@ -20,7 +19,7 @@ from pyovn.openflow.addition_runs import AdditionRun
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import Message
 from pyovn.vswitch.datapath import rounds
-from pyovn.vswitch.model.ofproto import Ofproto, has_few_megaflows
+from pyovn.vswitch.model.ofproto import has_few_megaflows
 from pyovn.vswitch.sessions import (
     bundles,
     connection_records,
@@ -90,10 +89,18 @@ def serve(agent: Agent, now: float) -> bool:
         is_finished = agent.ofproto.budget.run(long_request.steps)
         if is_finished:
             agent.request = None
+            _move_to_end(agent, long_request.session)
 
     if is_busy:
         follow_listeners(agent)
     return is_busy
+
+
+def _move_to_end(agent: Agent, session: Session | None) -> None:
+    """Let the other sessions begin the next long request."""
+    if session in agent.sessions:
+        agent.sessions.remove(session)
+        agent.sessions.append(session)
 
 
 def _serve_session(agent: Agent, session: Session, now: float) -> bool:
@@ -102,6 +109,11 @@ def _serve_session(agent: Agent, session: Session, now: float) -> bool:
     if session.channel.epoch != session.epoch:
         # The channel has a new connection.
         settings.begin(session)
+        is_busy = True
+
+    while agent.may_release(session):
+        withheld = session.withheld.popleft()
+        session.channel.send(withheld.reply, withheld.xid)
         is_busy = True
 
     for received in session.channel.take():
@@ -138,7 +150,7 @@ def _may_overtake(agent: Agent, session: Session, kind: type[object]) -> bool:
     Packet-outs and resumed packets may, unless the request could change their path.
     """
     if kind is of.Resume:
-        return bool(agent.request or session.is_blocked)
+        return agent.request is not None or session.awaits_revalidator
     if kind is of.PacketOut and session.is_blocked is not None:
         return all(type(message) in STATISTICS_REQUESTS for _, message in session.waiting)
     return False
@@ -179,10 +191,9 @@ def _handle_queued(agent: Agent, session: Session) -> None:
 
 
 def _must_wait(agent: Agent, session: Session) -> bool:
-    """Block the session if its next message must wait for the revalidator, and return whether it must.
+    """Block the session if its next message asks for counters that have yet to be read, and return whether it does.
 
-    A barrier or commit reply waits until the megaflows and devices reflect the session's changes. A statistics request
-    waits until the counters are read. Other sessions continue meanwhile.
+    Other sessions continue meanwhile.
     """
     # A blocked session gets here only after its wait has ended, and a closed one reads no replies.
     if session.is_blocked is not None or session in agent.ended:
@@ -191,21 +202,14 @@ def _must_wait(agent: Agent, session: Session) -> bool:
 
     ofproto = agent.ofproto
     _xid, message = session.waiting[0]
-    kind = type(message)
-    if kind in (of.BarrierRequest, bundles.Committed):
-        if _has_pending_changes(ofproto, session):
-            session.is_blocked = partial(_has_pending_changes, ofproto, session)
-    elif kind in STATISTICS_REQUESTS:
-        if has_few_megaflows(ofproto):
-            rounds.refresh(ofproto, agent.now)
-        elif ofproto.rounds.counted < session.round:
-            round_number = rounds.request(ofproto, agent.now)
-            session.is_blocked = lambda: ofproto.rounds.counted < round_number
+    if type(message) not in STATISTICS_REQUESTS:
+        return False
+    if has_few_megaflows(ofproto):
+        rounds.refresh(ofproto, agent.now)
+    elif ofproto.rounds.counted < session.round:
+        round_number = rounds.request(ofproto, agent.now)
+        session.is_blocked = lambda: ofproto.rounds.counted < round_number
     return session.is_blocked is not None
-
-
-def _has_pending_changes(ofproto: Ofproto, session: Session) -> bool:
-    return ofproto.changes.revalidated < session.changed or ofproto.is_taking_over() or ofproto.is_setting_links()
 
 
 def _handle(call: Call, message: Message) -> Steps:

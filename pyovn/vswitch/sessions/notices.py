@@ -126,7 +126,7 @@ def _release(session: Session, count: int) -> None:
 
 def _has_room(agent: Agent, session: Session) -> bool:
     return (
-        len(session.resumed if agent.request or session.is_blocked else session.waiting) < MAX_WAITING
+        len(session.resumed if agent.request or session.awaits_revalidator else session.waiting) < MAX_WAITING
         and not session.is_congested()
     )
 

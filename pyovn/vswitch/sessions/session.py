@@ -11,6 +11,7 @@ from typing import Any, NamedTuple, TypeAlias
 from pyovn.core.budget import Steps
 from pyovn.core.fair_queue import FairQueue
 from pyovn.openflow import message as of
+from pyovn.openflow.addition_runs import AdditionRun
 from pyovn.openflow.channel import Channel
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import Message
@@ -20,6 +21,28 @@ from pyovn.vswitch.sessions.flow_mod_log import FlowModLog
 from pyovn.vswitch.xlate.packet_ins import Punt
 
 MAX_PACKET_INS = 1024
+MAX_WITHHELD = 10_000
+"""The number of a session's replies that may wait for the revalidator while the session goes on."""
+
+
+class Committed(Message, frozen=True):
+    """A marker at the head of a session's queue. Its reply is that of a commit, which is withheld like a barrier's."""
+
+    bundle_id: int
+
+
+TABLE_REQUESTS = frozenset(
+    (of.FlowMod, of.GroupMod, of.MeterMod, of.BundleControl, of.BundleAdd, AdditionRun, Committed, of.BarrierRequest)
+)
+"""The requests that do not depend on megaflows, so that they need not wait for the revalidation of earlier ones."""
+
+
+class Withheld(NamedTuple):
+    """A reply that waits until the megaflows and devices reflect `version`, a value of `Changes.version`."""
+
+    version: int
+    xid: int
+    reply: Message
 
 
 @dataclass(slots=True, eq=False)
@@ -72,14 +95,25 @@ class Session:
     round: int = 0
     """The number of the first revalidator round that begins after the session's last statistics request."""
     is_blocked: Callable[[], bool] | None = None
-    """Whether the first queued message must still wait for the revalidator; None until its wait begins."""
+    """Whether the first queued message must still wait for the counters; None until its wait begins."""
+    withheld: deque[Withheld] = field(default_factory=deque)
+    """The replies to barriers and commits that wait for the revalidator, and all later replies."""
     peer: str = "local"
     flow_mods: FlowModLog = field(default_factory=FlowModLog)
 
     @property
     def is_ready(self) -> bool:
         """Whether the session has a waiting message that need not wait for the revalidator."""
-        return bool(self.waiting) and not (self.is_blocked and self.is_blocked())
+        if not self.waiting:
+            return False
+        if self.withheld:
+            _xid, message = self.waiting[0]
+            return type(message) in TABLE_REQUESTS and len(self.withheld) < MAX_WITHHELD
+        return not (self.is_blocked and self.is_blocked())
+
+    @property
+    def awaits_revalidator(self) -> bool:
+        return self.is_blocked is not None or bool(self.withheld)
 
     def log_flow_mods(self, now: float) -> None:
         """Log how many flows the session has changed since the last log line."""
@@ -142,10 +176,23 @@ class Agent:
     @property
     def is_behind(self) -> bool:
         """Whether messages are waiting to be processed."""
-        has_work = (
-            each.is_ready or each.resumed or (each.packet_ins and not each.is_congested()) for each in self.sessions
+        return bool(self.request or self.ended) or any(map(self._has_work, self.sessions))
+
+    def _has_work(self, session: Session) -> bool:
+        if session.is_ready or session.resumed or self.may_release(session):
+            return True
+        return bool(session.packet_ins) and not session.is_congested()
+
+    def is_in_effect(self, version: int) -> bool:
+        """Whether the megaflows and devices reflect all changes up to this version."""
+        ofproto = self.ofproto
+        return (
+            ofproto.changes.revalidated >= version and not ofproto.is_taking_over() and not ofproto.is_setting_links()
         )
-        return bool(self.request or self.ended) or any(has_work)
+
+    def may_release(self, session: Session) -> bool:
+        """Whether the first of a session's withheld replies is due."""
+        return bool(session.withheld) and self.is_in_effect(session.withheld[0].version)
 
     def next_queue(self, session: Session) -> deque[tuple[int, Message]] | None:
         """The queue whose first message may be processed now."""
@@ -182,8 +229,19 @@ class Call(NamedTuple):
 
     def reply(self, message: Message) -> None:
         """Send a reply with the request's xid, unless the connection has been closed."""
-        if self.is_awaited:
+        if not self.is_awaited:
+            return
+        if self.session.withheld:
+            self.session.withheld.append(Withheld(0, self.xid, message))
+        else:
             self.session.channel.send(message, self.xid)
+
+    def confirm(self, message: Message) -> None:
+        """Send a reply once the session's changes are in effect. One sweep can thus serve many commits."""
+        if self.is_awaited and not self.agent.is_in_effect(self.session.changed):
+            self.session.withheld.append(Withheld(self.session.changed, self.xid, message))
+        else:
+            self.reply(message)
 
     def refuse_secondary(self) -> None:
         """Raise an error if the controller has the secondary role, which may not change anything (OpenFlow 1.3.5,

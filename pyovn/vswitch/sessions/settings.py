@@ -37,6 +37,7 @@ def begin(session: Session) -> None:
         session.bundles,
         session.waiting,
         session.resumed,
+        session.withheld,
         session.packet_ins,
         session.monitors,
         session.table_features,
@@ -44,9 +45,9 @@ def begin(session: Session) -> None:
         pending.clear()
 
 
-def _barrier(call: Call, message: object) -> Message:
+def _barrier(call: Call, message: object) -> None:
     flush_packet_ins(call.session)
-    return of.BarrierReply()
+    call.confirm(of.BarrierReply())
 
 
 def _features(call: Call, message: object) -> Message:

@@ -34,7 +34,8 @@ def megaflow_text(megaflow: Megaflow, words: Words, now: float, *, whole: bool =
         (megaflow.settled_bytes - megaflow.first_bytes, f"{now - megaflow.used:.3f}s") if packets else (0, "never")
     )
     match = match_text(megaflow, words, whole=whole)
-    slow = f"slow_path:{megaflow.slow_reason}, " if megaflow.slow_reason else ""
+    # `ovs-flowviz` knows the key `dp`, and fails on others.
+    slow = f"dp:slow_path:{megaflow.slow_reason}, " if megaflow.slow_reason else ""
     return f"{match}, packets:{packets}, bytes:{size}, used:{used}, {slow}actions:{actions_text(megaflow, words)}"
 
 

@@ -10,8 +10,8 @@ from pyovn.vswitch.model.port import Kind, TunnelConfig
 from pyovn.vswitch.tunnel.encap import GENEVE_PORT, VXLAN_PORT
 from pyovn.vswitch.tunnel.gre import GreConfig, gre_config
 
-_IPSEC = frozenset((InterfaceOptions.psk, InterfaceOptions.remote_cert, InterfaceOptions.remote_name))
-"""The options by which `ovs-monitor-ipsec` marks encrypted tunnels."""
+IPSEC_OPTIONS = frozenset((InterfaceOptions.psk, InterfaceOptions.remote_cert, InterfaceOptions.remote_name))
+"""The options by which a tunnel asks for IPsec."""
 
 _IPV6_ONLY = (Kind.IP6GRE, Kind.IP6ERSPAN)
 
@@ -24,6 +24,9 @@ def parse_tunnel(kind: Kind, options: Mapping[str, str]) -> TunnelConfig:
         raise ValueError(f"{kind.value} type requires valid 'remote_ip' argument")
     if remote is not None and local is None:
         raise ValueError("local_ip=flow needs remote_ip=flow")
+    asks_for_ipsec = not IPSEC_OPTIONS.isdisjoint(options)
+    if remote is None and asks_for_ipsec:
+        raise ValueError("IPsec needs a fixed remote_ip")
     versions = {each.version for each in (remote, local) if each is not None and int(each)} or {
         6 if kind in _IPV6_ONLY else 4
     }
@@ -42,7 +45,7 @@ def parse_tunnel(kind: Kind, options: Mapping[str, str]) -> TunnelConfig:
         csum,
         options.get(InterfaceOptions.df_default) == "false",
         gre_config(kind.value, options) if kind.is_gre else GreConfig(),
-        not _IPSEC.isdisjoint(options),
+        asks_for_ipsec,
         InterfaceOptions.key in options or InterfaceOptions.out_key in options,
     )
 

@@ -356,7 +356,7 @@ def test_cni_check_accepts_any_port_security_that_allows_the_addresses(host):
         f"'{mac} 10.5.0.0/24' '{mac} fd05::/64' {MAC}": "",
         f"'{mac} 10.5.0.9/24 fd05::/64'": "10.5.0.2",
     }
-    blocked |= {"unknown": "", f"unknown {MAC}": mac}
+    blocked |= {"unknown": mac, f"'{mac} 10.5.0.300'": mac, f"unknown {MAC}": mac}
     for entries, address in blocked.items():
         host.sh(f"ovn-nbctl --wait=hv lsp-set-port-security {port} {entries}")
         assert cni(host, "CHECK", prevResult=result).get("msg", "").rpartition(" ")[2] == address

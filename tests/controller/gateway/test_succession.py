@@ -8,8 +8,8 @@ from pyovn.controller.gateway.exchange import Contact, Partner
 from pyovn.controller.gateway.status import Status
 from pyovn.controller.gateway.succession import obstacle_of
 from pyovn.schemas import sb
+from tests.controller.ha_peers import peers
 from tests.controller.rows import OURS, feed, uuid
-from tests.controller.test_ha import peers
 
 STANDBY = uuid(0x10)
 

@@ -13,7 +13,7 @@ from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.linux.netlink import SENT
 from tests.integration.needs import need
 from tests.integration.traffic import inside
-from tests.lab.test_routing import Lab
+from tests.lab.dynamic_routing import Lab
 
 pytestmark = [pytest.mark.integration]
 NAME = f"pyovnrt{os.getpid()}"
@@ -185,7 +185,7 @@ def test_controller_advertises_and_learns_kernel_routes_until_its_chassis_is_rem
     task = KernelTask(Loop(), lab.agent, TABLES, KernelTable, RouteTables)
     task.turn(0.0)
     lab.agent.leave()
-    lab.net.nodes["node1"].agent_bell()
+    lab.net.nodes["node1"].ovn_controller.ring()
     lab.net.wait(1)
     assert lab.agent.left
     task.close()

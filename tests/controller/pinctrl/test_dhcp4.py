@@ -26,7 +26,7 @@ ADDRESS = bytes((10, 0, 0, 11))
         (dhcp(1), 2, ADDRESS, LEASE),
         (dhcp(3, b"\x32\x04" + ADDRESS), 5, ADDRESS, LEASE),
         (dhcp(3, current=ADDRESS), 5, ADDRESS, LEASE),
-        (dhcp(3, b"\x32\x04\x0a\0\0\x63"), 6, bytes(4), b""),
+        (dhcp(3, b"\x32\x04\x0a\0\0\x63"), 6, bytes(4), bytes.fromhex("36040a000001")),
         (dhcp(8, current=ADDRESS), 5, bytes(4), bytes.fromhex("03040a00000136040a000001")),
     ],
     ids=["discover", "request", "renew", "another address", "inform"],

@@ -17,12 +17,11 @@ from pyovn.ovsdb.row import defaults_of, make
 from pyovn.query import Engine
 from pyovn.schemas import sb
 from tests.controller.pinctrl.frames import dhcp, solicit6, udp4
+from tests.controller.pinctrl.packet_ins import OFFER, packet
 from tests.controller.rows import feed, host, uuid
 
 DATAPATH = "d" * 8 + "-0000-4000-8000-000000000001"
 PORT = "e" * 8 + "-0000-4000-8000-000000000001"
-METADATA = Match.of({"metadata": 3, "reg14": 1, "reg15": 1, "reg0": 0x0A000001})
-OFFER = bytes.fromhex("0001de10000000630a00000b36040a000001")
 
 
 GATEWAY_PORT = "e" * 8 + "-0000-4000-8000-000000000002"
@@ -39,15 +38,6 @@ def network() -> Engine:
     ):
         db.feed([Fact(table, ref, None, make(table, ref, {**defaults_of(table), **columns}.values()))])
     return db
-
-
-def packet(
-    opcode: int, frame: bytes, payload: bytes = b"", continuation: bytes = b"", metadata: Match = METADATA
-) -> PacketIn:
-    """A packet-in whose userdata has this opcode and payload."""
-    return PacketIn(
-        frame, metadata=metadata, userdata=opcode.to_bytes(4, "big") + bytes(4) + payload, continuation=continuation
-    )
 
 
 def test_learned_neighbor_is_written_as_a_mac_binding() -> None:

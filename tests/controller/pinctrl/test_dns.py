@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pyovn.controller.pinctrl.dns import answer
+from pyovn.controller.pinctrl.dns import AUTHORITATIVE, RECURSION_AVAILABLE, answer
 from pyovn.controller.pinctrl.frame import IPV4, IPV6, UDP, ethernet, ipv4, ipv6, with_checksum
 from pyovn.core.coverage import counter
 from pyovn.packet.checksum import checksum, pseudo_header
@@ -91,14 +91,14 @@ def test_ptr_query_is_answered() -> None:
 @pytest.mark.parametrize(
     ("name", "kind", "owned", "answered"),
     [
-        ("0466697665036f726700", "001c", True, (5, 0)),
+        ("0466697665036f726700", "001c", True, (0, 0)),
         ("0466697665036f726700", "0001", True, (0, 1)),
         ("0466697665036f726700", "001c", False, None),
         ("0466697665036f726700", "0010", True, (0, 0)),
         ("0466697665036f726700", "000f", True, (0, 0)),
         ("0466697665036f726700", "0041", True, (0, 0)),
         ("0466697665036f726700", "0010", False, None),
-        ("03736978036f726700", "0001", True, (5, 0)),
+        ("03736978036f726700", "0001", True, (0, 0)),
         ("04736576656e036f726700", "001c", True, None),
     ],
 )
@@ -112,6 +112,8 @@ def test_ovn_owned_name_gets_a_reply_to_every_type_of_query(
     feed(db, sb.DNS, uuid(2), records=records, datapaths=(uuid(1),), options=options)
     made = answer(db, 1, question(name + kind))
     assert (made and (made[45] & 15, made[49])) == answered
+    if answered == (0, 0):
+        assert made[44] & AUTHORITATIVE and made[45] & RECURSION_AVAILABLE
 
 
 def test_ipv6_answer_has_a_checksum() -> None:

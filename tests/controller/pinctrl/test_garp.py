@@ -10,7 +10,7 @@ from pyovn.core.machine import NEVER
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from tests.controller.rows import BRIDGE, OURS, chassis, configure, feed, host, tunnel, uuid
-from tests.vswitch.test_turns import calls_of
+from tests.work import calls_of
 
 SWITCH, PATCH, MACHINE, GATEWAY, WIRE = (uuid(number) for number in (0x51, 0x52, 0x53, 0x54, 0x55))
 MAC = 0x000020201213

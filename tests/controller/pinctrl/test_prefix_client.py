@@ -99,6 +99,16 @@ def test_dhcpv6_solicit_retransmissions_back_off_exponentially():
     assert [after - before for before, after in pairwise(times)] == [1, 2, 4, 8, 16, 30, 30]
 
 
+def test_retransmissions_keep_the_transaction_id_of_their_exchange():
+    talk = Talk()
+    talk.next()
+    first = talk.client.transaction
+    talk.next()
+    assert talk.answer(ADVERTISE, granted(), first)
+    talk.next()
+    assert talk.client.transaction != first
+
+
 def test_client_solicits_again_after_ten_unanswered_requests():
     talk = Talk()
     talk.next()

@@ -29,7 +29,7 @@ MISTAKES_FOR_EACH_SEED = 32
 
 def _import_tools() -> None:
     """Import the modules that the tools load on demand, which each fork would otherwise import again."""
-    for name in ("pyovn.cli.why", "pyovn.cli.nbctl", "pyovn.diagnostics"):
+    for name in ("pyovn.commands", "pyovn.cli.answers", "pyovn.cli.nbctl", "pyovn.diagnostics"):
         for module in pkgutil.walk_packages(importlib.import_module(name).__path__, f"{name}."):
             importlib.import_module(module.name)
 

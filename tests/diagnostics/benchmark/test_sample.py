@@ -9,8 +9,7 @@ from pyovn.schemas import nb
 from tests.diagnostics.benchmark import score, sites, tools
 from tests.diagnostics.benchmark.site import OUTSIDE_FILE, Probe
 from tests.diagnostics.benchmark.trial import Trial
-from tests.diagnostics.test_catalogue import lab_with, pings
-from tests.diagnostics.test_harmless_fixes import why
+from tests.diagnostics.faulty_labs import lab_with, pings, why
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")]
 COUNT = 8

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from typing import NamedTuple
 from unittest.mock import patch
 
-from pyovn.cli.why.text import as_json
+from pyovn.cli.answers.text import as_json
 from pyovn.diagnostics.model.network.errors import Unclear
 from pyovn.diagnostics.tools.policy.consequences import UNKNOWN, Consequences
 from tests.diagnostics.benchmark.site import OUTSIDE_FILE, Probe, Site

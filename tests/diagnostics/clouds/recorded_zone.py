@@ -7,12 +7,12 @@ from io import StringIO
 from pathlib import Path
 from typing import NamedTuple
 
-from pyovn.cli.why import ask
-from pyovn.cli.why.host_access import HostAccess
 from pyovn.command_io.database_copy import read_database
+from pyovn.commands.host import Host
 from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.schemas import nb
 from tests.clouds.answers import refuse
+from tests.commands.running import run_with
 
 
 class Reply(NamedTuple):
@@ -28,7 +28,7 @@ def rows_in(schema, path):
         return read_database(schema, file.name).take_changes()
 
 
-class _CompressedFiles(HostAccess):
+class _CompressedFiles(Host):
     def database(self, schema, name):
         return scratch(schema, rows_in(schema, name))
 
@@ -48,5 +48,7 @@ class Zone(NamedTuple):
     def why(self, words, databases=("nb", "sb")):
         output = StringIO()
         files = [f"--{database}={self.file(database)}" for database in databases]
-        status = ask.run([*files, *words.split()], {}, out=output, err=output, connect=refuse, host=_CompressedFiles())
+        status = run_with(
+            "why", [*files, *words.split()], {}, out=output, err=output, connect=refuse, host=_CompressedFiles()
+        )
         return Reply(status, output.getvalue())

@@ -4,7 +4,6 @@
 """
 
 import json
-from pathlib import Path
 
 import pytest
 
@@ -14,13 +13,11 @@ from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.model.endpoints.problems import with_readable_names
 from pyovn.diagnostics.model.network.liveness import CHECK_COMMAND
-from pyovn.programs.subcommands import graph
 from pyovn.schemas import nb
-from tests.diagnostics.clouds import recorded_zone
+from tests.commands.running import run_pyovn
+from tests.diagnostics.clouds.recorded_clouds import NEUTRON, RECORDINGS, edit_northbound
 from tests.diagnostics.clouds.recorded_zone import Zone, rows_in
 
-RECORDINGS = Path(__file__).with_name("recordings")
-NEUTRON = Zone(RECORDINGS / "openstack/databases/14", "central")
 KUBERNETES = Zone(RECORDINGS / "kubernetes/databases/27", "n1")
 LXD, LXD_FORWARD = (Zone(RECORDINGS / f"lxd/databases/{number}", "central") for number in (12, 6))
 
@@ -127,7 +124,7 @@ def test_command_of_the_cloud_is_tested_with_all_that_it_opens(zone, question, o
 
 @pytest.mark.parametrize(("zone", "name"), [(NEUTRON, "db1"), (KUBERNETES, "shop/web-n1"), (LXD, "backup")])
 def test_graph_shows_the_names_of_instances(zone, name, capsys):
-    graph.main([f"--nb={zone.file('nb')}", f"--sb={zone.file('sb')}"])
+    run_pyovn("graph", [f"--nb={zone.file('nb')}", f"--sb={zone.file('sb')}"])
     assert f" {name} " in capsys.readouterr().out
 
 
@@ -147,16 +144,6 @@ def test_problems_name_instances_but_keep_the_ids_in_settings(zone, name):
     assert name in [each.row.name for each in shown] and [each.sentence for each in shown] == [
         each.sentence for each in problems
     ]
-
-
-def edit_northbound(monkeypatch, table, edit):
-    """Change the recorded rows of a table, and leave the southbound database as it is."""
-    read = recorded_zone.rows_in
-    monkeypatch.setattr(
-        recorded_zone,
-        "rows_in",
-        lambda *file: [each._replace(new=edit(each.new)) if each.table is table else each for each in read(*file)],
-    )
 
 
 def test_change_that_is_not_compiled_gives_one_verdict_that_is_unknown(monkeypatch):

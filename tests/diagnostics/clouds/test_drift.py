@@ -6,9 +6,9 @@ from pyovn.cli.nbctl.problems import examined
 from pyovn.diagnostics.model.database.scratch import rows_of
 from pyovn.northd.problems.finder import problems_of
 from pyovn.schemas import nb
+from tests.diagnostics.clouds.northbound import Northbound, ids, port
+from tests.diagnostics.clouds.recorded_clouds import RECORDINGS
 from tests.diagnostics.clouds.recorded_zone import rows_in
-from tests.diagnostics.clouds.test_adapters import RECORDINGS
-from tests.diagnostics.clouds.test_kinds_of_rows import Northbound, ids, port
 
 CLIENTS = "11111111-1111-4111-8111-111111111111"
 SERVERS = "22222222-2222-4222-8222-222222222222"

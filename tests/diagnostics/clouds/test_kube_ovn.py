@@ -14,9 +14,9 @@ from pyovn.northd.northd import Northd
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.storage.log import encode
 from pyovn.ovsdb.storage.record import record_of, snapshot
-from pyovn.programs.subcommands import inspection, why
 from pyovn.schemas import nb, sb
-from tests.diagnostics.clouds.test_kinds_of_rows import Northbound
+from tests.commands.running import run_pyovn
+from tests.diagnostics.clouds.northbound import Northbound
 
 MARK = (
     "set NB_Global . external_ids:kube-ovn-version=v1.16.2 options:ls_dnat_mod_dl_dst=true "
@@ -147,25 +147,27 @@ def test_next_hop_that_is_the_routers_own_address_is_called_so():
 def test_never_does_not_hold_because_of_a_source_route(tmp_path, capsys):
     northbound, _ = files(vpc(MARK, SOURCE_ROUTE), tmp_path)
     (tmp_path / "expected").write_text("never web internet\n")
-    assert why.check(["--well-behaved", northbound, str(tmp_path / "expected")]) != 0
+    assert run_pyovn("check", ["--well-behaved", northbound, str(tmp_path / "expected")]) != 0
     assert ADD_THE_FILE in capsys.readouterr().out
 
 
 def test_southbound_file_decides(tmp_path, capsys):
-    assert why.main([*files(vpc(MARK, SOURCE_ROUTE), tmp_path), "--no-hosts", "web", "internet", "tcp/443"]) == 0
+    assert (
+        run_pyovn("why", [*files(vpc(MARK, SOURCE_ROUTE), tmp_path), "--no-hosts", "web", "internet", "tcp/443"]) == 0
+    )
     assert UNPATCHED not in capsys.readouterr().out
 
 
 def test_directory_with_only_the_northbound_file_has_the_same_doubt(tmp_path, capsys):
     files(vpc(MARK, SOURCE_ROUTE), tmp_path)
     (tmp_path / "sb.db").unlink()
-    assert why.main([f"--nb={tmp_path}", "web", "internet", "tcp/443"]) == 2
+    assert run_pyovn("why", [f"--nb={tmp_path}", "web", "internet", "tcp/443"]) == 2
     assert ADD_THE_FILE in capsys.readouterr().out
 
 
 def test_fix_is_not_tested_on_a_patched_feature_even_with_the_southbound_file(tmp_path, capsys):
     options = files(vpc(MARK, SOURCE_ROUTE, "acl-add net from-lport 1 tcp drop"), tmp_path)
-    assert why.main([*options, "--no-hosts", "web", "internet", "tcp/443"]) == 1
+    assert run_pyovn("why", [*options, "--no-hosts", "web", "internet", "tcp/443"]) == 1
     output = capsys.readouterr().out
     assert "fix:     ovn-nbctl" in output
     assert "effect:  not tested; Kube-OVN's ovn-northd ranks the source route" in output
@@ -178,8 +180,7 @@ def test_fix_is_not_tested_on_a_patched_feature_even_with_the_southbound_file(tm
     ids=["route", "option"],
 )
 def test_preview_of_a_patched_feature_is_unknown_even_with_the_southbound_file(command, tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr(inspection.gc, "disable", lambda: None)
-    assert inspection.preview([*files(vpc(MARK, SOURCE_ROUTE), tmp_path), *shlex.split(command)]) == 0
+    assert run_pyovn("preview", [*files(vpc(MARK, SOURCE_ROUTE), tmp_path), *shlex.split(command)]) == 0
     output = capsys.readouterr().out
     assert "no change found" not in output
     assert "Kube-OVN's ovn-northd" in output
@@ -196,7 +197,7 @@ def test_history_does_not_blame_a_source_route(tmp_path, capsys):
     northbound.add(SOURCE_ROUTE)
     with path.open("ab") as file:
         file.writelines(encode({"_date": 1000, "_is_diff": True, **record}) for record in records)
-    assert why.main([f"--nb={path}", "--history", "web", "internet", "tcp/443"]) == 2
+    assert run_pyovn("why", [f"--nb={path}", "--history", "web", "internet", "tcp/443"]) == 2
     output = capsys.readouterr()
     assert "pyovn undo" not in output.out
     assert "--history cannot compare the states of the log: Kube-OVN's ovn-northd ranks" in output.err

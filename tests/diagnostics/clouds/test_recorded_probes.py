@@ -1,12 +1,9 @@
 """Compares `pyovn why` with probes in real clouds. `tests/clouds/excerpt.py` has made the recordings."""
 
-from pathlib import Path
-
 import pytest
 
 from tests.clouds.answers import HALF, RIGHT, WRONG, compare, probes_in
-
-RECORDINGS = Path(__file__).with_name("recordings")
+from tests.diagnostics.clouds.recorded_clouds import RECORDINGS
 
 
 @pytest.mark.parametrize("cloud", sorted(path.name for path in RECORDINGS.iterdir()))

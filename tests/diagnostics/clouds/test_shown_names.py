@@ -28,10 +28,10 @@ from pyovn.diagnostics.model.endpoints.problems import with_readable_names
 from pyovn.diagnostics.model.network.view import MACHINES, ReadNetwork
 from pyovn.diagnostics.model.zones.rows import insertions
 from pyovn.diagnostics.tools.picture.network import picture
-from pyovn.programs.subcommands import inspection
 from pyovn.schemas import nb, sb
+from tests.commands.running import run_pyovn
+from tests.diagnostics.clouds.recorded_clouds import NEUTRON, RECORDINGS, edit_northbound
 from tests.diagnostics.clouds.recorded_zone import Zone, rows_in
-from tests.diagnostics.clouds.test_adapters import NEUTRON, RECORDINGS, edit_northbound
 
 ZONES = {
     "openstack": Zone(RECORDINGS / "openstack/databases/24", "central"),
@@ -207,7 +207,7 @@ def neutron_file(tmp_path):
 
 @pytest.mark.long
 def test_preview_accepts_a_shown_name_and_tells_that_of_ovn(neutron_file, capsys):
-    assert inspection.preview([f"--nb={neutron_file}", "lsp-set-enabled", "db1", "disabled"]) == 0
+    assert run_pyovn("preview", [f"--nb={neutron_file}", "lsp-set-enabled", "db1", "disabled"]) == 0
     out, err = capsys.readouterr()
     assert "Logical_Switch_Port db1" in out and re.search(rf"db1 is Logical_Switch_Port {UUID.pattern}", err), out + err
 

@@ -3,9 +3,8 @@
 import pytest
 
 from pyovn.diagnostics.tools.doctor.daemons import controller
-from tests.diagnostics.doctor.test_kubernetes_node import node_with
+from tests.diagnostics.doctor.plain_nodes import node_with
 
-SUBJECT = "openssl x509 -noout -subject -nameopt multiline,utf8,-esc_msb -in /host.pem"
 LOG = "tail -n 200 -- /host.log"
 REFUSAL = (
     '1970-01-01T00:00:00.000Z|00022|ovsdb_idl|WARN|transaction error: {"details":"RBAC rules for client \\"other\\" '
@@ -18,9 +17,7 @@ WRONG_NAME = "the southbound database refuses the writes of ovn-controller, beca
 
 
 def named(name):
-    return {
-        SUBJECT: f"subject=\n    organizationName          = Open vSwitch\n    commonName                = {name}\n"
-    }
+    return {"common name of /host.pem": name}
 
 
 def problems(state, remote="ssl:192.0.2.9:6642"):
@@ -37,6 +34,7 @@ def problems(state, remote="ssl:192.0.2.9:6642"):
         has_northbound_server=False,
     )
     node.system.command_line = lambda daemon: ["ovn-controller", "--certificate=/host.pem", "--log-file=/host.log"]
+    node.system.common_name = lambda path: node.system.run("common name of", path)
     node.system.sleep = lambda seconds: None
     return [finding.sentence for finding in controller(node)]
 

@@ -6,11 +6,12 @@ from io import StringIO
 import pytest
 
 from pyovn.catalogue.fix import line_of
-from pyovn.cli import doctor
+from pyovn.commands import doctor
 from pyovn.diagnostics.tools.doctor import next_hop_probes, physical, ports
 from pyovn.diagnostics.tools.doctor.report import result_of
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
-from tests.diagnostics.doctor.test_kubernetes_node import DEVICE, fill, node_with
+from tests.commands.running import run_on_system
+from tests.diagnostics.doctor.plain_nodes import DEVICE, fill, node_with
 
 SEGMENTS = [{"datapath": "routed", "options": {"network_name": name}} for name in ("seg1", "seg2")]
 NOVA = {"vm-uuid": "5d1e"}
@@ -57,9 +58,9 @@ def test_missing_device_of_an_instance_is_only_a_note(monkeypatch, ids, devices,
     monkeypatch.setattr(doctor, "examine", lambda *_, **__: [result_of("VM devices", ports.devices, node)])
     text = StringIO()
     data = StringIO()
-    assert [
-        doctor.run(words, {}, lambda _: node.system, out, out) for words, out in (([], text), (["--json"], data))
-    ] == [status] * 2
+    assert [run_on_system("doctor", words, node.system, out) for words, out in (([], text), (["--json"], data))] == [
+        status
+    ] * 2
     assert text.getvalue().startswith(
         "fault: " if status else "note: the device tap of vm is missing, which is normal if"
     )

@@ -4,8 +4,8 @@ import pytest
 
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.report import examine
-from tests.diagnostics.doctor.test_metrics import values
-from tests.diagnostics.doctor.test_report import LabSystem
+from tests.diagnostics.doctor.exposition import values
+from tests.diagnostics.doctor.lab_system import LabSystem
 from tests.diagnostics.why.small_network import in_lab
 
 FILE = "/etc/openvswitch/conf.db"

@@ -5,11 +5,12 @@ import time
 
 import pytest
 
-from pyovn.cli.client import ServerError
+from pyovn.cli.client import ServerError, Target
 from pyovn.cli.copies import ReadOnlyClient
 from pyovn.command_io import ctl
-from pyovn.programs.subcommands import doctor, graph, inspection, why
+from pyovn.programs.this_host import ThisHost
 from pyovn.schemas import nb, sb
+from tests.commands.running import run_pyovn
 from tests.diagnostics.zones.cluster import Cloud, store
 from tests.diagnostics.zones.nodes import node_files
 
@@ -31,7 +32,7 @@ def files(tmp_path):
 
 
 def statuses(capsys, words):
-    doctor.main(["--json", *words])
+    run_pyovn("doctor", ["--json", *words])
     return {check["name"]: check["status"] for check in json.loads(capsys.readouterr().out)["checks"]}
 
 
@@ -42,14 +43,14 @@ def test_central_checks_run_on_files(files, capsys):
 
 
 def test_loading_a_file_has_no_time_limit(files, capsys, monkeypatch):
-    connect = ctl.connect
+    open_file = ThisHost.open_file
 
-    def slowly(target):
-        if target.remotes == "sb.db":
+    def slowly(host, schema, name):
+        if name == "sb.db":
             time.sleep(1.2)
-        return connect(target)
+        return open_file(host, schema, name)
 
-    monkeypatch.setattr(ctl, "connect", slowly)
+    monkeypatch.setattr(ThisHost, "open_file", slowly)
     assert statuses(capsys, ["--timeout=1", *files])["database files"] == "passed"
 
 
@@ -61,17 +62,18 @@ def test_files_of_different_moments_are_a_fault(files, tmp_path, capsys):
     cloud = Cloud()
     cloud.change("acl-add s to-lport 1 tcp drop", compiles=False)
     store(tmp_path, {"nb.db": cloud.file(nb), "sb.db": cloud.file(sb)})
-    assert doctor.main(files) == 1
+    assert run_pyovn("doctor", files) == 1
     assert "the southbound database lacks ACL to-lport 1 of switch s" in capsys.readouterr().out
 
 
 def test_northbound_file_alone_is_incomplete_but_no_fault(files, capsys):
-    assert doctor.main(files[:1]) == 2
+    assert run_pyovn("doctor", files[:1]) == 2
     assert "name the southbound file with --sb" in capsys.readouterr().out
 
 
 def test_refused_request_does_not_stop_the_other_checks(files, capsys, monkeypatch):
     call = ReadOnlyClient.call
+    connect = ctl.connect
 
     def refusing(self, method, params):
         if method == "transact" and params[1]["table"] == "Chassis_Private":
@@ -79,26 +81,28 @@ def test_refused_request_does_not_stop_the_other_checks(files, capsys, monkeypat
         return call(self, method, params)
 
     monkeypatch.setattr(ReadOnlyClient, "call", refusing)
+    monkeypatch.setattr(ctl, "connect", lambda target: connect(Target("sb.db", sb.SCHEMA)))
+    files = [files[0], "--sb=unix:sb.sock"]
     found = statuses(capsys, files)
     assert (found["other hosts"], found["MAC bindings"]) == ("not checked", "passed")
 
 
 def test_file_that_cannot_be_read_is_not_a_fault_of_a_server(files, capsys):
-    status = doctor.main([files[0], "--sb=missing.db"])
+    status = run_pyovn("doctor", [files[0], "--sb=missing.db"])
     assert (status, *capsys.readouterr()) == (2, "", "pyovn doctor: missing.db: No such file or directory\n")
 
 
 @pytest.mark.parametrize(
     ("command", "words"),
     [
-        (why.main, ["a", "b"]),
-        (why.outside, []),
-        (inspection.problems, []),
-        (inspection.preview, ["ls-del", "a"]),
-        (graph.main, []),
-        (doctor.main, []),
+        ("why", ["a", "b"]),
+        ("outside", []),
+        ("problems", []),
+        ("preview", ["ls-del", "a"]),
+        ("graph", []),
+        ("doctor", []),
     ],
 )
 def test_command_without_a_database_says_how_to_name_one(command, words, capsys):
-    assert command(words) != 0
+    assert run_pyovn(command, words) != 0
     assert "name its databases with --nb and --sb" in capsys.readouterr().err

@@ -16,8 +16,8 @@ from pyovn.command_io.local_system import LocalSystem
 from pyovn.diagnostics.tools.doctor import daemons, mtus, ports
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.lab import load
-from tests.diagnostics.doctor.test_kubernetes_node import node_with
-from tests.diagnostics.why.test_across_hosts import TENANTS, change
+from tests.diagnostics.doctor.plain_nodes import node_with
+from tests.diagnostics.why.verdicts import TENANTS, change
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ from pyovn.core.management import COMPARE_FLOWS, COMPARISON_S, FLOW_DIFFERENCES
 from pyovn.lab.daemons.bridge_session import BridgeSession
 from pyovn.openflow.channel import LocalChannel
 from pyovn.openflow.message import FlowStatsReply
-from tests.diagnostics.test_catalogue import lab_with, pings
+from tests.diagnostics.faulty_labs import lab_with, pings
 
 OFCTL = "ovs-ofctl -O OpenFlow15"
 APPCTL = "ovn-appctl -t ovn-controller"

@@ -4,55 +4,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from pyovn.catalogue.hosts import Host
 from pyovn.diagnostics.tools.doctor import next_hops, physical, ports, tunnels
 from pyovn.diagnostics.tools.doctor.listeners import southbound_listeners
-from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
-from pyovn.ovsdb.partial_rows import typed_rows
-from pyovn.schemas import sb, vswitch
-from tests.diagnostics.doctor.test_listeners import LOCAL, Central, unbound
-
-DEVICE = {"flags": ["UP"], "addr_info": [{"local": "192.0.2.1", "scope": "global"}]}
-
-
-def typed(table, rows):
-    return [typed_rows(table, [row])[0] for row in rows]
-
-
-def host_of(row):
-    return Host(row.get("_uuid", ""), "", "", {}, (), set(), set())._replace(
-        **{key: row[key] for key in row.keys() - {"_uuid"}}
-    )
-
-
-CONVERSIONS = {
-    "chassis": host_of,
-    "all_chassis": lambda rows: list(map(host_of, rows)),
-    "bound_ports": lambda rows: typed(sb.PortBinding, rows),
-    "bridges": lambda bridges: {name: typed(vswitch.Interface, rows) for name, rows in bridges.items()},
-    "localnets": lambda switches: {uuid: typed(sb.PortBinding, rows) for uuid, rows in switches.items()},
-    "gateway_ports": lambda pairs: [
-        (*typed(sb.PortBinding, [port]), typed(sb.PortBinding, rows)) for port, rows in pairs
-    ],
-}
-
-
-def fill(node, **cached):
-    """Set cached properties of a node from plain rows. An interface has its Port row under `port`."""
-    for name, value in cached.items():
-        vars(node)[name] = CONVERSIONS[name](value) if name in CONVERSIONS else value
-    for rows in cached.get("bridges", {}).values():
-        node.port_of.update((row["name"], *typed(vswitch.Port, [row["port"]])) for row in rows if "port" in row)
-    return node
-
-
-def node_with(state, **cached):
-    return fill(Node(Central(LOCAL | {"version": ""} | state), {}, {}), **cached)
-
-
-def problems(check, node):
-    return [finding.sentence for finding in check(node)]
+from tests.diagnostics.doctor.central_node import unbound
+from tests.diagnostics.doctor.plain_nodes import DEVICE, node_with, problems
 
 
 def test_remote_port_without_its_chassis_is_reported_and_needs_no_listener():

@@ -16,11 +16,12 @@ from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck, OutOfTime
 from pyovn.diagnostics.tools.monitoring.collectors import collect
 from pyovn.diagnostics.tools.monitoring.exporter import Exporter
-from pyovn.programs.subcommands import metrics
-from pyovn.programs.subcommands.metrics import main
+from pyovn.programs import metrics_server
 from pyovn.runtime.certificates import read_certificate
-from tests.diagnostics.doctor.test_report import NEW_YEAR, LabSystem
-from tests.diagnostics.map.test_site import Browser
+from tests.commands.running import run_pyovn
+from tests.diagnostics.doctor.exposition import values
+from tests.diagnostics.doctor.lab_system import NEW_YEAR, LabSystem
+from tests.diagnostics.map.http_client import Browser
 from tests.diagnostics.why.small_network import in_lab
 
 DATAPATH = '{datapath="system@ovs-system"}'
@@ -35,13 +36,6 @@ def lab():
 @pytest.fixture
 def system(lab):
     return LabSystem(lab)
-
-
-def values(system, **options):
-    lines = collect(Node(system, {}, options)).splitlines()
-    return {
-        name: float(value) for name, _, value in (line.rpartition(" ") for line in lines if not line.startswith("#"))
-    }
 
 
 def test_healthy_host_exports_its_local_metrics_but_no_central_per_chassis_metrics(system):
@@ -87,7 +81,7 @@ def test_metrics_match_the_replies_of_the_daemons(system):
 def test_host_with_ipsec_exports_the_state_of_its_monitor_and_the_expiry_of_its_certificates(system, lab):
     system.files += ["/var/run/openvswitch/ovs-monitor-ipsec.pid", "/own.pem", "/ca.pem"]
     assert values(system)['ovn_daemon_up{daemon="ovs-monitor-ipsec"}'] == 0
-    system.replies["tunnels/problems"] = "tunnels may be unencrypted until strongSwan accepts the configuration\n"
+    system.replies["tunnels/problems"] = "tunnels cannot be encrypted until strongSwan accepts the configuration\n"
     system.replies |= {f"end of /{name}.pem": "Jan  2 00:00:00 2027 GMT" for name in ("own", "ca")}
     lab.must("node2", "ovs-vsctl set Open_vSwitch . other_config:certificate=/own.pem other_config:ca_cert=/ca.pem")
     try:
@@ -160,14 +154,14 @@ def test_wrong_path_or_hostname_starts_no_metrics_collection():
 def test_bad_arguments_print_a_one_line_error(words, capsys, monkeypatch, tmp_path):
     for name in ("OVS_RUNDIR", "OVN_RUNDIR"):
         monkeypatch.setenv(name, str(tmp_path))
-    assert main(words.split()) == 1
+    assert run_pyovn("metrics", words.split()) == 1
     out, err = capsys.readouterr()
     assert (out, err.count("\n")) == ("", 1) and err.startswith("pyovn metrics: ")
 
 
 @pytest.mark.parametrize("address", ["127.0.0.1:9000", "[::1]:9000", ":9000"])
 def test_port_in_the_listen_address_gets_an_error_that_suggests_the_port_option(address, capsys):
-    assert main([f"--listen={address}"]) == 1
+    assert run_pyovn("metrics", [f"--listen={address}"]) == 1
     assert (
         capsys.readouterr().err
         == f"pyovn metrics: --listen={address}: give only an IP address here, and the port with --port\n"
@@ -199,7 +193,7 @@ def test_controller_ready_metric_follows_the_chassis_status_reply(system, reply,
     ],
 )
 def test_invalid_address_or_port_gets_an_error_that_names_the_option(option, reason, capsys):
-    assert main([option]) == 1
+    assert run_pyovn("metrics", [option]) == 1
     assert capsys.readouterr().err == f"pyovn metrics: {reason}\n"
 
 
@@ -262,8 +256,8 @@ def test_scrape_waits_for_all_hung_daemons_at_once(tmp_path, monkeypatch, capsys
             hung.bind(str(tmp_path / name))
             hung.listen()
         # Waiting for each of the eleven sockets in turn would pass this limit.
-        monkeypatch.setattr(metrics, "LIMIT_S", 12)
-        assert main([]) == 0
+        monkeypatch.setattr(metrics_server, "TIMEOUTS_PER_SCRAPE", 6)
+        assert run_pyovn("metrics", []) == 0
     text = capsys.readouterr().out
     assert all(f'ovn_daemon_up{{daemon="{name}"}} 0\n' in text for name in daemons) and "ran out of time" not in text
 

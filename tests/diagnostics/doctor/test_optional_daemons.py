@@ -5,8 +5,8 @@ import pytest
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.report import examine
 from pyovn.diagnostics.tools.doctor.system import CannotCheck, Crashed, NoAnswer
-from tests.diagnostics.doctor.test_listeners import Central
-from tests.diagnostics.doctor.test_report import LabSystem
+from tests.diagnostics.doctor.central_node import Central
+from tests.diagnostics.doctor.lab_system import LabSystem
 from tests.diagnostics.why.small_network import in_lab
 
 STALE = Crashed('cannot read pidfile "x.pid" (No such process)')
@@ -14,7 +14,7 @@ HUNG = NoAnswer("no answer within 2 s")
 OTHER_SOCKET = CannotCheck("No such file or directory")
 UPSTREAM = CannotCheck('"tunnels/problems" is not a valid command')
 STOPPED = (
-    "tunnels may be unencrypted until strongSwan accepts the configuration: swanctl --list-conns: Connection refused\n"
+    "tunnels cannot be encrypted until strongSwan accepts the configuration: swanctl --list-conns: Connection refused\n"
 )
 
 

@@ -4,8 +4,7 @@ import pytest
 
 from pyovn.catalogue.fix import line_of
 from pyovn.diagnostics.tools.doctor import tunnels
-from tests.diagnostics.doctor.test_kubernetes_node import DEVICE, node_with, problems
-from tests.diagnostics.doctor.test_transit_switches import binding
+from tests.diagnostics.doctor.plain_nodes import DEVICE, binding, node_with, problems
 
 NO_TUNNEL = "there is no tunnel to the other availability zones"
 OTHER_TYPE = "no tunnel between far and this host: far has vxlan and this host has geneve"

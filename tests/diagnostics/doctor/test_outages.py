@@ -9,8 +9,7 @@ import pytest
 
 from tests.diagnostics.doctor.outages import OUTAGES
 from tests.integration import needs
-
-NAMESPACES = "unshare", "--mount", "--net", "--pid", "--uts", "--fork", "--kill-child", "--mount-proc"
+from tests.integration.needs import NAMESPACES
 
 
 @pytest.mark.integration

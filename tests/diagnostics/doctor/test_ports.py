@@ -11,10 +11,10 @@ from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.probes import path_mtus
 from pyovn.diagnostics.tools.doctor.report import result_of
 from pyovn.diagnostics.tools.doctor.system import CannotCheck, Device, Exit
-from pyovn.lab.ovn_tools.doctor import NodeSystem
+from pyovn.lab.ovn_tools.node_system import NodeSystem
 from pyovn.packet.address import parse_mac
-from tests.diagnostics.doctor.test_kubernetes_node import node_with
-from tests.diagnostics.doctor.test_report import DEVICES, LabSystem, run
+from tests.diagnostics.doctor.lab_system import DEVICES, LabSystem, run
+from tests.diagnostics.doctor.plain_nodes import node_with
 from tests.diagnostics.why.small_network import in_lab
 
 RIGHT = "02:00:00:00:01:03"

@@ -4,106 +4,25 @@ They run against a simulated network.
 """
 
 import json
-import ssl
-from io import StringIO
 from types import SimpleNamespace
 
 import pytest
 
 from pyovn.catalogue.fix import line_of
-from pyovn.cli import doctor
-from pyovn.cli.why.servers import ServedDatabase
 from pyovn.diagnostics.tools.doctor import redundancy
 from pyovn.diagnostics.tools.doctor.daemons import SETTLING_S, central_daemons, local_northd
 from pyovn.diagnostics.tools.doctor.findings import from_probe
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.probes import path_mtus, tunnel_traffic
-from pyovn.diagnostics.tools.doctor.system import CannotCheck, Denied, Device, NoAnswer
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, Denied, NoAnswer
 from pyovn.diagnostics.tools.doctor.tls_files import certificates
 from pyovn.diagnostics.tools.doctor.tunnel_faults import silent
 from pyovn.ovsdb.client.cluster_status import parse_cluster_status
 from pyovn.schemas import vswitch
+from tests.diagnostics.doctor.lab_system import DEVICES, NEW_YEAR, LabSystem, run
 from tests.diagnostics.fixes import filled
 from tests.diagnostics.probe.cloud import faults
 from tests.diagnostics.why.small_network import in_lab
-
-DEVICES = [{"ifname": "ens3", "mtu": 9000, "flags": ["UP"], "addr_info": [{"local": "192.168.0.2", "scope": "global"}]}]
-NEW_YEAR = 1798761600
-"""The Unix time of 1 January 2027."""
-
-
-class LabSystem:
-    """A `System` for the second host of a simulated network.
-
-    `replies` overrides the output of commands: a list gives successive outputs, and an exception is raised.
-    """
-
-    def __init__(self, lab):
-        self.lab = lab
-        self.arguments = []
-        self.files = []
-        self.replies = {"ip -j address": json.dumps(DEVICES), "ip -j route get 192.168.0.1": '[{"dev": "ens3"}]'}
-        self.replies["text of /proc/net/unix"] = (
-            "0: 00000002 00000000 00010000 0001 01 65 /run/openvswitch/ovs-vswitchd.7.ctl"
-        )
-
-    def database(self, name, remote, tls):
-        if "ovnsb_db.sock" in remote:
-            raise CannotCheck(f"{remote}: No such file or directory")
-        server = (
-            self.lab.nodes["node2"].databases if name == "Open_vSwitch" else self.lab.nodes["node1"].central.databases
-        )
-        return ServedDatabase(server.connect("doctor"), name).fetch
-
-    def run(self, *words):
-        if words[0] == "ovs-ofctl":
-            return self.lab.must("node2", " ".join(words))
-        reply = self.replies[" ".join(words).partition(" from ")[0]]
-        if isinstance(reply, Exception):
-            raise reply
-        return reply.pop(0) if isinstance(reply, list) else reply
-
-    def run_together(self, commands):
-        return [self.run(*words) for words in commands]
-
-    def ask(self, daemon, *words):
-        if " ".join(words) in self.replies:
-            return self.run(*words)
-        done = self.lab.sh("node2", " ".join((f"{daemon[:3]}-appctl -t {daemon}", *words)))
-        if done.status:
-            raise CannotCheck(f"{daemon} is not running")
-        return done.out
-
-    def capture(self, devices, patterns):
-        raise CannotCheck("these devices cannot be captured on")
-
-    def moved_mtu(self, device):
-        return 1500
-
-    def read(self, path):
-        return self.run("text of", path)
-
-    def close(self):
-        pass
-
-    def command_line(self, daemon):
-        return self.arguments
-
-    def exists(self, path):
-        return path.endswith("/db.sock") or path in self.files
-
-    def other_end(self, device):
-        end = self.run("peer of", device)
-        return end if isinstance(end, Device) else Device(int(end), 0, frozenset())
-
-    def certificate_end(self, path):
-        return ssl.cert_time_to_seconds(self.run("end of", path))
-
-    def now(self):
-        return NEW_YEAR
-
-    def sleep(self, seconds):
-        self.lab.wait(seconds)
 
 
 @pytest.fixture(scope="module")
@@ -114,11 +33,6 @@ def lab():
 @pytest.fixture
 def system(lab):
     return LabSystem(lab)
-
-
-def run(system, *words):
-    out = StringIO()
-    return doctor.run(words, {}, lambda timeout_s: system, out, out), out.getvalue()
 
 
 def test_healthy_host_passes_every_check(system):
@@ -204,6 +118,15 @@ def test_switch_without_its_compiled_modules_gets_a_note(system, reply, has_note
     system.replies["upcall/show-compiled"] = reply
     status, text = run(system)[:2]
     assert (status, "without its compiled modules" in text) == (0, has_note)
+
+
+def test_ports_without_the_guard_are_reported_once_for_each_reason(system):
+    refused = "the kernel cannot run the guard: bpf command 5: Operation not permitted"
+    lines = [f"tap1: {refused}", f"tap2: {refused}", "tap3: another tc filter has the priority 1"]
+    system.replies["dpif/show-unguarded"] = "\n".join(lines)
+    status, text = run(system)[:2]
+    assert (status, text.count("can pass ACLs"), text.count(refused)) == (1, 2, 1)
+    assert "tc filter show dev tap3 ingress" in text
 
 
 def test_names_are_shell_quoted_in_the_suggested_fix(system, lab):

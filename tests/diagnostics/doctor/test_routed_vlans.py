@@ -14,7 +14,7 @@ from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.report import result_of
 from pyovn.diagnostics.tools.doctor.routing import bridged_redirects, routed_switches
 from pyovn.lab import load
-from tests.diagnostics.doctor.test_report import DEVICES, LabSystem
+from tests.diagnostics.doctor.lab_system import DEVICES, LabSystem
 from tests.diagnostics.fixes import filled
 
 pytestmark = pytest.mark.long

@@ -8,13 +8,14 @@ from unittest.mock import Mock
 import pytest
 
 from pyovn.catalogue.fix import line_of
+from pyovn.command_io import local_system
 from pyovn.diagnostics.tools.doctor.daemons import central_daemons, local_northd
 from pyovn.diagnostics.tools.doctor.node import Node, local_node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.diagnostics.tools.monitoring import collectors
 from pyovn.diagnostics.tools.monitoring.collectors import daemons
-from pyovn.programs.subcommands import metrics
-from tests.diagnostics.doctor.test_listeners import Central
+from tests.commands.running import run_pyovn
+from tests.diagnostics.doctor.central_node import Central
 
 ENV = {"OVN_RUNDIR": "/var/run/ovn"}
 CLUSTER = {"OVN_NB_DB": "tcp:192.0.2.8:6641,tcp:192.0.2.9:6641", "OVN_SB_DB": "tcp:192.0.2.8:6642,tcp:192.0.2.9:6642"}
@@ -77,11 +78,11 @@ def test_central_node_with_a_stopped_switch_is_a_host_if_the_file_of_the_switch_
 def test_metrics_cover_the_local_servers_although_the_environment_lists_a_cluster(monkeypatch, capsys, files, is_up):
     system = Stopped(files, REMOTE)
     system.state |= {"version": ""} if is_up else {}
-    monkeypatch.setattr(metrics, "LocalSystem", lambda timeout_s, limit_s: system)
+    monkeypatch.setattr(local_system, "LocalSystem", lambda timeout_s, limit_s: system)
     monkeypatch.setattr(collectors, "_collectors", lambda node, read_traffic: [daemons])
     for name, value in (ENV | CLUSTER).items():
         monkeypatch.setenv(name, value)
-    assert metrics.main([]) == 0
+    assert run_pyovn("metrics", []) == 0
     assert {f'ovn_daemon_up{{daemon="{name}"}} {is_up:d}' for name in ("ovnnb_db", "ovn-northd")} <= {
         *capsys.readouterr().out.splitlines()
     }

@@ -3,21 +3,10 @@
 import pytest
 
 from pyovn.diagnostics.tools.doctor import tunnels
-from tests.diagnostics.doctor.test_kubernetes_node import node_with, problems
+from tests.diagnostics.doctor.plain_nodes import binding, node_with, problems
 
 GATEWAY = {"chassis-redirect-port": "cr-r-ts"}
 SWITCH = {"Datapath_Binding": [{"_uuid": "ts", "external_ids": {"logical-switch": "ts"}}]}
-
-
-def binding(name, kind, datapath, chassis=(), **options):
-    return {
-        "logical_port": name,
-        "type": kind,
-        "datapath": datapath,
-        "chassis": chassis or [],
-        "options": options,
-        "ha_chassis_group": [],
-    }
 
 
 @pytest.mark.parametrize(

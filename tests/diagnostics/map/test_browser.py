@@ -10,19 +10,17 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.cli.graph import OPTIONS, all_zones
-from pyovn.cli.options import parse_options
-from pyovn.cli.why.text import answer_sections
+from pyovn.cli.answers.text import answer_sections
 from pyovn.daemons.link import Service, listen_on
 from pyovn.diagnostics.engine.explain.answer import answer
 from pyovn.diagnostics.engine.explain.result import Answer, Hop, Row, Verdict
 from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.diagnostics.tools.map.site import Site
 from pyovn.diagnostics.tools.map.view import View
-from pyovn.programs.subcommands.why import question_run
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.schemas.nb import ACL
+from tests.commands.running import call_of
 from tests.diagnostics.map.browser import PROGRAM, Page
 from tests.diagnostics.map.tenants import assert_fitted_and_readable, cloud, texts, visit
 from tests.diagnostics.picture.networks import ROUTED, Databases
@@ -107,7 +105,7 @@ def test_large_network_can_be_navigated_group_by_group(page):
 @pytest.mark.parametrize("recording", ["openstack/databases/24", "kubernetes/databases/27"])
 def test_real_cloud_opens_as_a_picture_and_no_view_has_text_below_11_pixels(page, recording):
     directory = Path(__file__).parents[1] / "clouds/recordings" / recording
-    network = all_zones(question_run(), parse_options([f"--nb={directory}"], OPTIONS, zones=True))
+    network = call_of("map", f"--nb={directory}").databases.network_of_bundle()
     picture, _ = network.drawn()
     with serving(View(*network.stores, is_live=False, drawn=picture), None) as (_, address):
         page.open(address)

@@ -7,14 +7,16 @@ from unittest.mock import Mock
 
 import pytest
 
-from pyovn.cli.client import Unreachable
+from pyovn.cli.client import Target, Unreachable
 from pyovn.cli.copies import without_flows
 from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.tools.map.view import View
 from pyovn.ovsdb.protocol.wire import transact_json
-from pyovn.programs.subcommands import map as program
+from pyovn.programs import map_server as program
 from pyovn.schemas import nb, sb
 from tests.diagnostics.why.small_network import in_lab
+
+SERVERS = [Target(f"unix:{name}", module.SCHEMA, must_be_current=True) for name, module in (("nb", nb), ("sb", sb))]
 
 
 def test_network_is_compiled_again_only_after_a_change(monkeypatch):
@@ -25,7 +27,7 @@ def test_network_is_compiled_again_only_after_a_change(monkeypatch):
     ports = [{"op": "insert", "table": "Logical_Switch_Port", "uuid-name": row["name"], "row": row} for row in rows]
     switch = {"name": "web", "ports": ["set", [["named-uuid", row["name"]] for row in rows]]}
     transact_json(store.database, [*ports, {"op": "insert", "table": "Logical_Switch", "row": switch}])
-    questions = program.Questions(SimpleNamespace(post=lambda call: call()), View(store, None), (), {})
+    questions = program.Questions(SimpleNamespace(post=lambda call: call()), View(store, None))
 
     def reaches():
         questions.ask("vm1", "vm2", "icmp", answers.put)
@@ -50,7 +52,7 @@ def test_fix_is_tested_with_the_state_of_the_hosts(monkeypatch):
     monkeypatch.setattr(
         program, "ThreadPoolExecutor", lambda count: SimpleNamespace(submit=lambda work, *arguments: work(*arguments))
     )
-    questions = program.Questions(SimpleNamespace(post=lambda call: call()), View(*stores), ("unix:nb", "unix:sb"), {})
+    questions = program.Questions(SimpleNamespace(post=lambda call: call()), View(*stores), SERVERS)
     questions.ask_briefly("vm1", "vm2", "icmp", answers.put)
     brief = json.loads(answers.get(timeout=60))
     assert (brief["reached"], brief["effect"], brief["testable"]) == (False, "", True)
@@ -65,7 +67,5 @@ def test_question_is_refused_by_a_server_that_is_cut_off_from_its_cluster(monkey
     answers = Queue()
     monkeypatch.setattr(program, "connect", connect)
     view = View(scratch(nb), scratch(sb))
-    program.Questions(SimpleNamespace(post=lambda call: call()), view, ("unix:nb", "unix:sb"), {}).ask(
-        "vm1", "vm2", "icmp", answers.put
-    )
+    program.Questions(SimpleNamespace(post=lambda call: call()), view, SERVERS).ask("vm1", "vm2", "icmp", answers.put)
     assert b"cut off" in answers.get(timeout=60)

@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 import pytest
 
 from pyovn.catalogue.fault import row_fault
-from pyovn.cli.why.text import answer_sections
+from pyovn.cli.answers.text import answer_sections
 from pyovn.diagnostics.engine.explain.answer import answer
 from pyovn.diagnostics.engine.explain.result import Answer
 from pyovn.diagnostics.model.database.fetch import fetch_in
@@ -124,7 +124,7 @@ def overview_of(commands):
 
 
 def test_overview_has_names_subnets_counts_links_and_problems_but_no_rules():
-    view = overview_of(f"{ROUTED}ovn-nbctl acl-add web to-lport 1 'tcp.dts == 1' drop")
+    view = overview_of(f"{ROUTED}ovn-nbctl acl-add web to-lport 1 'tcp.dts == 1' allow")
     assert (view["by"], view["tiles"]) == ("overview", [])
     assert drawn(view) == ["physnet", "public", "r1", "db", "web", "hv1", "node2"]
     assert drawn(view, "note")[:4] == ["203.0.113.0/24", "gateway on hv1", "10.0.2.0/24", "10.0.1.0/24"]

@@ -10,6 +10,7 @@ import pytest
 from pyovn.lab import load
 from pyovn.ovsdb.store import Pending
 from pyovn.vswitch.sampling.observers import HOST_RATE, LEASE_S, PORT_RATE
+from tests.diagnostics.observe.watching import seen
 
 pytestmark = pytest.mark.long
 
@@ -35,22 +36,6 @@ def net():
     made.vms["db1"].serve(80)
     assert made.vms["vm1"].request(made.vms["db1"], 80)
     return made
-
-
-def seen(net, act, words="", host="node1"):
-    """The lines, without timestamps, that `pyovn observe WORDS` prints while `act` runs.
-
-    `act` is a function, or a command for vm1.
-    """
-    net.sync()
-    net.must(host, f"pyovn observe {words} &")
-    act() if callable(act) else net.sh("vm1", act)
-    net.wait(2)
-    return [
-        re.sub(r"^\d\d:\d\d:\d\d  ", "", line)
-        for line in net.must(host, "fg").splitlines()
-        if not line.startswith("pyovn observe")
-    ]
 
 
 def send(net, packet, to="db1"):

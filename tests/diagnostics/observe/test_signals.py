@@ -103,7 +103,7 @@ def test_observe_ends_although_the_switch_accepts_no_more_connections(start, swi
 
 
 def test_interrupted_metrics_prints_no_traceback(start, switch):
-    process = start("metrics", before="from pyovn.programs.subcommands import metrics; metrics.TIMEOUT_S = 600")
+    process = start("metrics", "--timeout=600")
     with switch.asked("version"):
         signal_when_asleep(process, signal.SIGINT)
         assert ending(process) == (130, [])

@@ -8,11 +8,12 @@ import json
 
 import pytest
 
+from pyovn.core.file_text import text_of
 from pyovn.diagnostics.model.network.errors import Unclear
 from pyovn.diagnostics.model.outside.file import parse_outside
-from tests.diagnostics.twin.test_pipeline import serving
-from tests.diagnostics.why.test_across_hosts import TENANTS, change
-from tests.diagnostics.why.test_segments import configure
+from tests.diagnostics.twin.servers import serving
+from tests.diagnostics.why.segments import configure
+from tests.diagnostics.why.verdicts import TENANTS, change
 from tests.docs.steps import steps
 
 UPLINK = """
@@ -168,7 +169,9 @@ def test_invalid_file_is_refused(text, message):
 def test_example_of_the_manual_is_valid_also_as_windows_saves_it():
     section = steps("docs/reference/outside.md", "A physical router between two VLANs")
     (example,) = (step.shown for step in section if step.command == "cat outside.toml")
-    assert parse_outside("", "\ufeff" + example.replace("\n", "\r\n")).router[0].interfaces[1].vlan == 20
+    assert (
+        parse_outside("", text_of(example.replace("\n", "\r\n").encode("utf-8-sig"))).router[0].interfaces[1].vlan == 20
+    )
 
 
 def router(name, interfaces, routes, complete="true"):

@@ -30,7 +30,10 @@ def test_graph_draws_database_files(files, capsys):
         (["--nb=FILES/none"], "pyovn graph: FILES/none: No such file or directory"),
         (["--nb=FILES/sb"], "pyovn graph: FILES/sb is a database OVN_Southbound; OVN_Northbound is needed here"),
         (["--nb=FILES/text"], "pyovn graph: FILES/text"),
-        (["--nb=unix:FILES/none"], "pyovn graph: unix:FILES/none: no connection to the database OVN_Northbound"),
+        (
+            ["--nb=unix:FILES/none"],
+            "pyovn graph: unix:FILES/none: database connection failed (No such file or directory)",
+        ),
         (["--nb=FILES/nb", "host"], "pyovn graph: 'host' cannot be drawn; there are network, hosts, all"),
         (["--nb=FILES/nb", "-o", "FILES/no/where"], "pyovn graph: FILES/no/where: No such file or directory"),
     ],

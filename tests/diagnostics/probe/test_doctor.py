@@ -25,7 +25,7 @@ def test_acl_that_keeps_vms_from_their_router_is_not_taken_for_a_firewall(net):
 
 @LONG
 def test_tunnel_is_tested_although_the_vms_may_send_no_pings(net):
-    nb(net, "acl-add web from-lport 1005 'icmp && inport == @web_vms && !nd' drop")
+    nb(net, "acl-add web from-lport 1005 'icmp && inport == @web_vms' drop")
     nb(net, "acl-add web from-lport 1006 'icmp4 && inport == @web_vms' drop")
     assert checks(net)["tunnel probes"]["status"] == "passed"
 

@@ -176,9 +176,7 @@ def test_probes_change_no_flow_and_no_row(net):
 
 
 def test_question_without_the_option_loads_no_probes():
-    modules = (
-        "pyovn.cli.why.ask, pyovn.cli.why.replies, pyovn.diagnostics.tools.doctor.report, pyovn.command_io.local_system"
-    )
+    modules = "pyovn.commands.why.replies, pyovn.diagnostics.tools.doctor.report, pyovn.command_io.local_system"
     loaded = subprocess.check_output(
         [sys.executable, "-c", f"import sys, {modules}; print(*sys.modules)"], text=True
     ).split()

@@ -15,7 +15,7 @@ from dataclasses import replace
 from ipaddress import ip_address
 from shlex import quote
 
-from pyovn.cli.why.invocation import NO, YES
+from pyovn.commands.questions import NO, YES
 from pyovn.packet.flow import ICMP
 from tests.diagnostics.reach import cloud_options
 from tests.diagnostics.reach.cloud_questions import KINDS, OUTSIDE, CloudWires, forget_macs

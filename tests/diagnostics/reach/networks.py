@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import IPv4Address
 from random import Random
 
-from pyovn.cli.why.servers import ServedDatabase
+from pyovn.cli.served_database import ServedDatabase
 from pyovn.diagnostics.model.database.fetch import typed
 from pyovn.diagnostics.model.network.outside_model import DEFAULTS
 from pyovn.diagnostics.model.network.view import ReadNetwork

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from pyovn.cli.why import servers
+from pyovn.cli import served_database
 from pyovn.diagnostics.model.database.fetch import MANY_CONDITIONS, fetch_in, undone
 from pyovn.diagnostics.model.database.memory import ROWS_PER_ENTRY, ResultCache, RowListCache
 from pyovn.diagnostics.model.database.rows import FEW, MANY, FetchedRows
@@ -13,7 +13,7 @@ from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import Condition, Delete, Insert, Update
 from pyovn.schemas import nb, sb
 from tests.diagnostics.reach import networks
-from tests.diagnostics.why.test_across_hosts import TENANTS
+from tests.diagnostics.why.verdicts import TENANTS
 from tests.ovsdb.wires import empty_database
 
 TABLE = nb.LoadBalancer
@@ -158,8 +158,8 @@ def test_flows_of_many_datapath_groups_are_fetched_with_few_scans_in_each_reques
     monkeypatch.setattr(
         server.client, "call", lambda method, params: scans.append(len(params) - 1) or call(method, params)
     )
-    monkeypatch.setattr(servers, "SCANS_AT_ONCE", 1)
-    monkeypatch.setattr(servers, "MANY_GROUPS", many)
+    monkeypatch.setattr(served_database, "SCANS_AT_ONCE", 1)
+    monkeypatch.setattr(served_database, "MANY_GROUPS", many)
     found = server.fetch("Logical_Flow", conditions, ("_uuid", "match"))
     assert [sorted(rows, key=str) for rows in found] == [sorted(rows, key=str) for rows in expected]
     assert len(conditions) > 1 and scans == [1] * (1 if many == 1 else len(conditions))

@@ -18,8 +18,8 @@ from ipaddress import ip_address
 from itertools import product
 from random import Random
 
-from pyovn.cli.why.apply_fixes import apply_fixes
-from pyovn.cli.why.invocation import NO, YES
+from pyovn.cli.answers.apply_fixes import apply_fixes
+from pyovn.commands.questions import NO, YES
 from pyovn.diagnostics.engine.explain.from_words import answer_to
 from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.model.network.outside_model import DEFAULTS

@@ -11,7 +11,6 @@ from pathlib import Path
 
 from pyovn.lab.cloud import Cloud
 from tests.diagnostics.benchmark.forks import in_fork
-from tests.diagnostics.doctor.test_outages import NAMESPACES
 from tests.diagnostics.remedies import (
     of_certificates,
     of_doctor,
@@ -22,6 +21,7 @@ from tests.diagnostics.remedies import (
     places,
 )
 from tests.diagnostics.remedies.trial import Case, healthy_lab, run
+from tests.integration.needs import NAMESPACES
 
 CASES: dict[str, Case] = {
     f"{tool}: {name}": case

@@ -63,7 +63,7 @@ _DAEMONS = {
         "ovs-vsctl set Bridge br-int protocols=OpenFlow10,OpenFlow13", "cannot connect to br-int"
     ),
     "flow that does not parse": _host(
-        "node1# ovn-nbctl acl-add db to-lport 5 'udp.dts == 1' drop", "cannot parse", then="acl-del db"
+        "node1# ovn-nbctl acl-add db to-lport 5 'udp.dts == 1' allow", "cannot parse", then="acl-del db"
     ),
     "stopped ovn-controller": _host("ovn-ctl stop_controller", "ovn-controller does not answer"),
     "paused ovn-controller": _host("ovn-appctl -t ovn-controller debug/pause", "is paused"),

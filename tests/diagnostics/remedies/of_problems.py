@@ -269,7 +269,7 @@ _SWITCHES = {
     "shadowed ACL": _case(
         "acl-add web to-lport 5 udp.dst==53 allow", "shadowed", setup="acl-add web to-lport 9 udp drop"
     ),
-    "match that does not parse": _case("acl-add web to-lport 5 'udp.dts == 53' drop", "does not parse", "MATCH=udp"),
+    "match that does not parse": _case("acl-add web to-lport 5 'udp.dts == 53' allow", "does not parse", "MATCH=udp"),
     "missing address set": _case("acl-add web to-lport 5 'ip4.src == $gone' drop", "names $gone"),
     "missing port group": _case("acl-add web to-lport 5 'outport == @gone' drop", "names @gone"),
     "missing port in a match": _case(

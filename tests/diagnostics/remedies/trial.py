@@ -34,6 +34,7 @@ FORBIDDEN = "node2", "ip netns exec vm2 curl -m 1 http://10.0.1.3:80/"
 _PROTECTION = """acl-add web to-lport 30000 'outport == "vm3" && ip4.src == 10.0.2.2 && tcp.dst == 80' drop"""
 _OF_DAEMONS = (
     "ovn-last-tunnel-key",
+    "ovn-tunnel-key",
     "ovn-problems",
     "hosting-chassis",
     "dynamic_addresses",

@@ -13,8 +13,8 @@ from random import Random
 import pytest
 
 from pyovn.cli.client import Target
+from pyovn.cli.served_database import ServedDatabase
 from pyovn.cli.trace import DATABASE, run
-from pyovn.cli.why.servers import ServedDatabase
 from pyovn.command_io.ctl import connect, open_switch
 from pyovn.diagnostics.engine.trace.engine import SIMULATIONS
 from pyovn.diagnostics.engine.trace.output import OMITTED

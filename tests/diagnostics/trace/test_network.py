@@ -6,8 +6,8 @@ import json
 
 import pytest
 
+from pyovn.cli.served_database import fetch_through
 from pyovn.cli.trace import DATABASE
-from pyovn.cli.why.servers import fetch_through
 from pyovn.diagnostics.engine.trace.names import Names
 from pyovn.diagnostics.engine.trace.network import Network, UnknownName
 from pyovn.logical.tables import Pipeline

@@ -6,8 +6,8 @@ The same cases run in the simulated lab and on real daemons.
 import re
 from typing import NamedTuple
 
-from pyovn.cli.traffic import read_tables
 from pyovn.cli.traffic_session import TrafficSession
+from pyovn.commands.traffic import read_tables
 from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.diagnostics.tools.monitoring.traffic import traffic_metrics
@@ -15,7 +15,7 @@ from pyovn.diagnostics.tools.traffic.attribution import Attribution
 from pyovn.diagnostics.tools.traffic.meter import Meter
 from pyovn.diagnostics.tools.web.prometheus import exposition
 from pyovn.lab import Network, topology_file
-from pyovn.lab.ovn_tools.doctor import NodeSystem
+from pyovn.lab.ovn_tools.node_system import NodeSystem
 from pyovn.lab.ovn_tools.openflow import open_switch
 
 TOPOLOGY = """

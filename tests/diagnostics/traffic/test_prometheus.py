@@ -9,12 +9,12 @@ import pytest
 
 from pyovn.lab import topology_file
 from pyovn.lab.real.real_network import RealNetwork
-from tests.diagnostics.doctor.test_outages import NAMESPACES
 from tests.diagnostics.traffic.network import ping
-from tests.diagnostics.traffic.test_real_daemons import PYOVN
 from tests.docs.pages import ROOT, blocks
 from tests.docs.steps import play
 from tests.integration import needs
+from tests.integration.needs import NAMESPACES
+from tests.runtime.processes import PYOVN
 from tests.waiting import eventually
 
 PAGE = "docs/guides/traffic.md"

@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from pyovn.lab.real.real_network import RealNetwork
-from tests.diagnostics.doctor.test_outages import NAMESPACES
 from tests.diagnostics.traffic.network import CASES, PINGS, build, increases, parse, ping, select, total
 from tests.integration import needs
+from tests.integration.needs import NAMESPACES
+from tests.runtime.processes import PYOVN
 from tests.waiting import eventually
 
-PYOVN = Path(sys.executable).with_name("pyovn")
 OLDER = list(filter(None, os.environ.get("PYOVN_OLDER", "").split(":")))
 ATTEMPTS = 5
 """The kernels send neighbor discovery of their own accord, which the counters of ports include."""

@@ -5,17 +5,10 @@ import json
 import pytest
 
 from pyovn.diagnostics.engine.twin import connection
-from pyovn.lab import load
 from pyovn.schemas import sb
-from tests.diagnostics.why.test_across_hosts import TENANTS, change
-from tests.diagnostics.why.test_vlan_tenants import TUNNELED_AND_VLAN, add_external_port, set_chassis_macs
-
-
-def serving(topology):
-    lab = load(topology)
-    for vm in lab.vms.values():
-        vm.serve(80)
-    return lab
+from tests.diagnostics.twin.servers import serving
+from tests.diagnostics.why.verdicts import TENANTS, change
+from tests.diagnostics.why.vlan_tenants import TUNNELED_AND_VLAN, add_external_port, set_chassis_macs
 
 
 @pytest.fixture(scope="module")

@@ -8,24 +8,11 @@ from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.path import local_faults
 from pyovn.diagnostics.tools.policy.upstream import OWN_FLOWS
 from pyovn.lab import load
-from pyovn.lab.ovn_tools.doctor import NodeSystem
+from pyovn.lab.ovn_tools.node_system import NodeSystem
+from tests.diagnostics.why.verdicts import TENANTS, change, gate, verdicts
 from tests.northd.leeway import OUR_FLOWS
 
 pytestmark = pytest.mark.long
-
-TENANTS = """
-hosts: 2
-switch:
-  red: {subnet: 10.0.1.0/24}
-  blue: {subnet: 10.0.2.0/24}
-vm:
-  a: {switch: red, host: node1, address: 10.0.1.2}
-  b: {switch: blue, host: node2, address: 10.0.2.2}
-  c: {switch: red, host: node2, address: 10.0.1.3}
-router:
-  r1: {switches: [red], outside: 172.16.0.10/24, gateway: node1}
-  r2: {switches: [blue], outside: 172.16.0.11/24, gateway: node2}
-"""
 
 
 @pytest.fixture
@@ -34,17 +21,6 @@ def lab():
     for vm in made.vms.values():
         vm.serve(80)
     return made
-
-
-def change(lab, commands):
-    lab.must("node1", f"ovn-nbctl --wait=hv {commands}")
-
-
-def verdicts(lab, source, address, port=80):
-    """Whether a connection works, whether `pyovn why` answers yes, and whether a `must` line holds."""
-    lines = (f"pyovn why {source} {address} tcp/{port}", f"echo must {source} {address} tcp/{port} | pyovn check -")
-    connects = any(lab.sh(source, f"nc -z -w 3 {address} {port}").status == 0 for _ in range(2))
-    return connects, *({0: True, 1: False}[lab.sh("node1", line).status] for line in lines)
 
 
 @pytest.mark.essential
@@ -443,11 +419,6 @@ def test_vm_with_a_distributed_floating_ip_reaches_a_forwarded_port_of_its_own_r
     assert lab.sh("node1", "pyovn why --no-preview c 172.16.0.23 tcp/8080").status == 0
     assert lab.sh("node1", "echo never c 172.16.0.23 tcp/8080 | pyovn check -").status == 1
     assert verdicts(lab, "c", "172.16.0.23", 8080) == (True, True, True)
-
-
-def gate(lab, line, commands):
-    """The outcome of `ovn-nbctl --check` with one expectation."""
-    return lab.sh("node1", f"echo {line} | ovn-nbctl --check=- {commands}")
 
 
 def test_nbctl_check_refuses_a_nat_address_or_vip_that_another_machine_or_router_has(lab):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.lab import load
-from tests.diagnostics.why.test_across_hosts import TENANTS, change
+from tests.diagnostics.why.verdicts import TENANTS, change
 
 
 @pytest.fixture

@@ -4,23 +4,14 @@ import json
 
 import pytest
 
-from tests.diagnostics.test_catalogue import SET, faults, lab_with, pings, problems
-from tests.diagnostics.test_harmless_fixes import why
+from tests.diagnostics.faulty_labs import SET, faults, lab_with, pings, problems, why
+from tests.diagnostics.why.layouts import ROUTER, SECOND_ROUTER
 from tests.diagnostics.why.small_network import type_in
 
 pytestmark = pytest.mark.long
 
 SET_ROUTE = "lr-route-del r1 -- lr-route-add r1 0.0.0.0/0"
 GROUPS = "pg-add all vm1 vm2 vm3 -- acl-add all to-lport 1 'outport == @all && icmp4.type == 8' drop"
-ROUTER = (
-    '[[router]]\nname = "uplink"\ninterfaces = [{ address = "172.16.0.254/24", network = "physnet1" }]\n'
-    "complete = true\n"
-)
-SECOND_ROUTER = (
-    "lr-add r2 -- ls-add far -- lsp-add-localnet-port far far-ln physnet1 -- lrp-add r2 r2-far 02:00:00:00:09:01 "
-    "172.16.0.2/24 -- lsp-add-router-port far far-r2 r2-far -- lrp-set-gateway-chassis r2-far node1 "
-    "-- lr-route-add r2 0.0.0.0/0 172.16.0.254"
-)
 CASES = {
     "narrow uplink": (
         "set Logical_Router_Port r1-outside networks=172.16.0.1/30",

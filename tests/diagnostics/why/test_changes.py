@@ -9,7 +9,7 @@ from random import Random
 
 import pytest
 
-from pyovn.cli.why.check import WatchedNetwork
+from pyovn.commands.check import WatchedNetwork
 from pyovn.diagnostics.engine.explain.survey import SurveyTerms, survey
 from pyovn.diagnostics.engine.reach.space import subtract
 from pyovn.diagnostics.engine.reach.traffic import ALL, describe

@@ -7,12 +7,12 @@ import shlex
 
 import pytest
 
-from pyovn.cli.why.check import WatchedNetwork
+from pyovn.commands.check import WatchedNetwork
 from pyovn.diagnostics.engine.reach.traffic import describe
 from pyovn.diagnostics.tools.policy.expectations import NOT_EXAMINED, TRUSTED, check, parse_expectations
 from pyovn.lab import load
 from pyovn.ovsdb.row import replace
-from pyovn.programs.subcommands.why import ThisHost
+from pyovn.programs.this_host import ThisHost
 from pyovn.schemas import sb
 from tests.diagnostics.reach.networks import read, servers
 from tests.diagnostics.why.small_network import type_in

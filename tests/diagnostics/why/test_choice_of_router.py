@@ -7,27 +7,16 @@ import re
 
 import pytest
 
-from pyovn.cli.why.check import WatchedNetwork
+from pyovn.commands.check import WatchedNetwork
 from pyovn.diagnostics.tools.policy.expectations import check, parse_expectations
 from pyovn.lab import load
 from tests.diagnostics.reach.networks import read, servers
-from tests.diagnostics.why.test_across_hosts import change
-from tests.diagnostics.why.test_segments import NO, UNKNOWN, YES, answers, commits, configure, passes
+from tests.diagnostics.why.layouts import PLAN
+from tests.diagnostics.why.segments import NO, UNKNOWN, YES, answers, commits, configure, passes
+from tests.diagnostics.why.verdicts import change
 
 pytestmark = pytest.mark.ci_only
 
-PLAN = """
-hosts: 2
-switch:
-  red: {subnet: 10.0.1.0/24}
-  blue: {subnet: 10.0.2.0/24}
-vm:
-  a: {switch: red, host: node1, address: 10.0.1.2}
-  b: {switch: blue, host: node2, address: 10.0.2.2}
-router:
-  r1: {switches: [red], outside: 172.16.0.10/24, gateway: node1}
-  r2: {switches: [blue], outside: 172.16.0.11/24, gateway: node2}
-"""
 SECOND_ROUTER = "lrp-add r2 r2-red 02:00:00:00:09:01 10.0.1.254/24 -- lsp-add-router-port red red-r2 r2-red"
 ROUTE = "lr-route-add r1 10.0.2.0/24 10.0.1.254"
 

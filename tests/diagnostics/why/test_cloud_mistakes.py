@@ -6,10 +6,9 @@ from __future__ import annotations
 
 import pytest
 
+from tests.diagnostics.why.layouts import ROUTED, ROUTES, SERVER, dhcp, port
 from tests.diagnostics.why.small_network import type_in
-from tests.diagnostics.why.test_across_hosts import gate
-from tests.diagnostics.why.test_harmless_changes import ROUTED, ROUTES, SERVER, dhcp
-from tests.diagnostics.why.test_shared_addresses import port
+from tests.diagnostics.why.verdicts import gate
 
 pytestmark = pytest.mark.ci_only
 
@@ -101,11 +100,10 @@ def test_check_refuses_a_port_that_takes_a_vip(net, target):
     assert not connects(net, "10.0.1.100") and net.sh("node1", f"pyovn why --no-hosts vm1 {target} tcp/80").status != 0
 
 
-def test_only_a_neighbor_outside_can_forge_the_mac_address_of_health_checks(net):
+def test_machine_outside_cannot_pass_acls_with_the_mac_address_of_health_checks(net):
     type_in(net, f"{PROVIDER_VM} -- acl-add outside to-lport 1000 'outport == \"public\" && ip' drop")
     assert check(net, "never internet public").status == 0
-    forged = check(net, "never physical public")
-    assert forged.status == 1 and "from the MAC address" in forged.out
+    assert check(net, "never physical public").status == 0
 
 
 def test_check_refuses_a_port_that_takes_the_gateway_of_a_provider_network(net):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.diagnostics.why.small_network import type_in
-from tests.diagnostics.why.test_across_hosts import gate
+from tests.diagnostics.why.verdicts import gate
 
 pytestmark = pytest.mark.ci_only
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.diagnostics.why.small_network import type_in
-from tests.diagnostics.why.test_routed_addresses import NO, UNKNOWN, YES, statuses
+from tests.diagnostics.why.verdicts import NO, UNKNOWN, YES, statuses
 
 ALLOW = "acl-add db to-lport 5 'tcp.dst == 80' allow-related"
 FLOATING = "lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2"

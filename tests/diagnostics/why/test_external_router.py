@@ -7,7 +7,7 @@ import json
 import pytest
 
 from pyovn.lab import load
-from tests.diagnostics.why.test_across_hosts import TENANTS, change
+from tests.diagnostics.why.verdicts import TENANTS, change
 
 pytestmark = pytest.mark.ci_only
 

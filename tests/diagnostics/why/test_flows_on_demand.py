@@ -11,7 +11,7 @@ from random import Random
 import pytest
 
 from pyovn.cli import nbctl
-from pyovn.cli.why.apply_fixes import PreviewClient
+from pyovn.cli.answers.apply_fixes import PreviewClient
 from pyovn.command_io.database_copy import CopyError, read_database, read_records
 from pyovn.diagnostics.engine.explain.answer import answer
 from pyovn.diagnostics.model.database.fetch import fetch_in
@@ -25,12 +25,12 @@ from pyovn.ovsdb.foreign import rows_in_database
 from pyovn.ovsdb.row import columns_of, tables_of
 from pyovn.ovsdb.storage import database_file
 from pyovn.ovsdb.storage.log import encode
-from pyovn.programs.subcommands import graph, inspection, why
 from pyovn.schemas import nb, sb
-from tests.diagnostics.clouds.test_kinds_of_rows import Northbound
+from tests.commands.running import run_pyovn
+from tests.diagnostics.clouds.northbound import Northbound
 from tests.diagnostics.reach.clouds import plan_cloud
-from tests.diagnostics.why.test_releases import DATA, RELEASES, unpacked
-from tests.diagnostics.why.test_scope import END, FIRST, changed, random_change, tenants
+from tests.diagnostics.why.other_releases import DATA, RELEASES, unpacked
+from tests.diagnostics.why.previews import END, FIRST, changed, random_change, tenants
 
 NEW_FLOW = "00000000-0000-4000-8000-000000000001"
 MISSING = "00000000-0000-4000-8000-000000000002"
@@ -111,12 +111,11 @@ def test_question_decodes_only_the_flows_of_its_path(tmp_path, decoded):
 def test_graph_decodes_no_flows_and_problems_compiles_none(files, decoded, monkeypatch):
     compiled = []
     monkeypatch.setattr(FlowTable, "want", lambda self, difference: compiled.append(difference))
-    monkeypatch.setattr(inspection.gc, "disable", lambda: None)
     options = [f"--nb={files[0]}", f"--sb={files[1]}"]
     decoded.clear()
-    assert graph.main(options) == 0
+    assert run_pyovn("graph", options) == 0
     assert not decoded
-    assert inspection.problems(options) == 0
+    assert run_pyovn("problems", options) == 0
     assert not compiled
 
 
@@ -155,7 +154,7 @@ def test_flow_with_a_repeated_key_ends_the_question_with_one_line(tmp_path, caps
         "tags": ["map", [["key", "a"], ["key", "b"]]],
     }
     append_flows(paths[1], {NEW_FLOW: flow})
-    assert why.main([f"--nb={paths[0]}", f"--sb={paths[1]}", "web2", "web3"]) == 2
+    assert run_pyovn("why", [f"--nb={paths[0]}", f"--sb={paths[1]}", "web2", "web3"]) == 2
     output = capsys.readouterr()
     assert output.out == ""
     assert output.err.count("\n") == 1

@@ -11,7 +11,7 @@ from pyovn.diagnostics.model.network.prefixes import ANY_ADDRESS
 from pyovn.diagnostics.tools.policy.watched import watch_of
 from pyovn.lab import load
 from tests.diagnostics.reach.networks import read
-from tests.diagnostics.why.test_across_hosts import TENANTS, change
+from tests.diagnostics.why.verdicts import TENANTS, change
 
 pytestmark = pytest.mark.ci_only
 

@@ -6,24 +6,15 @@ from __future__ import annotations
 
 import pytest
 
+from tests.diagnostics.why.layouts import ROUTED, ROUTES, SERVER, dhcp
 from tests.diagnostics.why.small_network import type_in
-from tests.diagnostics.why.test_across_hosts import gate
+from tests.diagnostics.why.verdicts import gate
 
-SERVER = "options:server_id=10.0.1.1 options:server_mac=02:00:00:00:01:01 options:lease_time=3600"
-ROUTED = f"{SERVER} options:router=10.0.1.1"
-ROUTES = """'options:classless_static_route="{{169.254.169.254/32,10.0.1.9, 0.0.0.0/0,{}}}"'""".format
 IPV6 = "lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2'"
 ADDRESSES = "lsp-set-addresses vm1 '02:00:00:00:01:02 {}'".format
 ACTIVATION = "set Logical_Switch_Port vm1 options:activation-strategy=rarp"
 ADVERTISE = "set Logical_Router_Port r1-web ipv6_ra_configs:address_mode=slaac"
 ROW = "DHCP_Options $(ovn-nbctl dhcp-options-list)"
-
-
-def dhcp(options, cidr="10.0.1.0/24", version=4):
-    return (
-        f"""-- --id=@d create DHCP_Options 'cidr="{cidr}"' {options} """
-        f"""-- set Logical_Switch_Port vm1 dhcpv{version}_options=@d"""
-    )
 
 
 def many_routes(count):

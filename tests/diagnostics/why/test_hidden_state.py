@@ -2,9 +2,8 @@
 
 import pytest
 
+from tests.diagnostics.faulty_labs import MIGRATION, SET, faults, lab_with, pings, problems, why
 from tests.diagnostics.fixes import filled
-from tests.diagnostics.test_catalogue import SET, faults, lab_with, pings, problems
-from tests.diagnostics.test_harmless_fixes import MIGRATION, why
 from tests.diagnostics.why.small_network import type_in
 
 pytestmark = pytest.mark.long

@@ -15,20 +15,18 @@ from uuid import UUID
 
 import pytest
 
-from pyovn.cli import nbctl, undo
+from pyovn.cli import nbctl
 from pyovn.cli.copies import ReadOnlyClient
-from pyovn.cli.options import parse_options
-from pyovn.cli.why import ask
-from pyovn.command_io.database_copy import read_records
 from pyovn.diagnostics.tools.history import search
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import schema_of, tables_for
 from pyovn.ovsdb.storage.cluster_file import without_ephemeral
 from pyovn.ovsdb.storage.database_file import create_file, open_file
 from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, decode, encode
-from pyovn.programs.subcommands.why import ThisHost
+from pyovn.programs.this_host import ThisHost
 from pyovn.runtime.io.storage import disk_world
 from pyovn.schemas import nb
+from tests.commands.running import run_with
 from tests.diagnostics.reach.clouds import plan_cloud
 from tests.diagnostics.why.small_network import BASE, type_in
 
@@ -64,8 +62,11 @@ class Northbound(ReadOnlyClient):
         return json.loads(self.undo("pyovn undo --json")[0])[-1]["name"]
 
     def undo(self, command):
-        options = parse_options(shlex.split(command)[2:], undo.OPTIONS)
-        return undo.carry_out(options, *read_records(nb.SCHEMA, str(self.path)), lambda target: self, "")
+        output = StringIO()
+        words = [f"--file={self.path}", *shlex.split(command)[2:]]
+        status = run_with("undo", words, {}, out=output, err=output, connect=lambda target: self, host=ThisHost())
+        assert status == 0, output.getvalue()
+        return output.getvalue().splitlines()
 
     def why(self, question):
         return why(f"--nb={self.path} {question}")
@@ -82,7 +83,9 @@ class Northbound(ReadOnlyClient):
 
 def why(line):
     output = StringIO()
-    return ask.run(shlex.split(line), {}, out=output, err=output, connect=None, host=ThisHost()), output.getvalue()
+    return run_with(
+        "why", shlex.split(line), {}, out=output, err=output, connect=None, host=ThisHost()
+    ), output.getvalue()
 
 
 def names(history):

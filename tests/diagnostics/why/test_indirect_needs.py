@@ -7,7 +7,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.lab import load
-from tests.diagnostics.why.test_across_hosts import TENANTS, change, gate
+from tests.diagnostics.why.verdicts import TENANTS, change, gate
 
 pytestmark = pytest.mark.ci_only
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyovn.cli.why import invocation
+from pyovn.commands import databases
 from pyovn.lab.databases import LabClient
 
 NORTHD = "ovn-appctl -t ovn-northd"
@@ -29,7 +29,7 @@ def test_command_waits_for_northd(lagging, question, monkeypatch):
     wait = LabClient.wait
 
     def resuming(client, seconds):
-        if seconds == invocation.PAUSES_FOR_NORTHD_S[1]:
+        if seconds == databases.PAUSES_FOR_NORTHD_S[1]:
             lagging.must("node1", f"{NORTHD} resume")
         return wait(client, seconds)
 

@@ -7,12 +7,12 @@ from io import StringIO
 
 import pytest
 
-from pyovn.cli.why.check import WatchedNetwork
-from pyovn.cli.why.servers import ServedDatabase
+from pyovn.cli.served_database import ServedDatabase
+from pyovn.commands.check import WatchedNetwork
 from pyovn.diagnostics.model.network.liveness import CHECK_COMMAND
 from pyovn.diagnostics.tools.policy.expectations import SAMPLED, check, parse_expectations
 from pyovn.lab import load
-from pyovn.lab.ovn_tools.doctor import NodeSystem
+from pyovn.lab.ovn_tools.node_system import NodeSystem
 from pyovn.ovsdb.serving import request, watchers
 from tests.diagnostics.reach.networks import servers
 from tests.diagnostics.why.ways import through_northd

@@ -13,6 +13,7 @@ from pyovn.lab import Network
 from tests.diagnostics.why.mistakes import Mistake
 from tests.diagnostics.why.small_network import type_in
 from tests.diagnostics.why.trial import ALL_MISTAKES, apply_fixes, diagnose
+from tests.diagnostics.why.verdicts import works
 from tests.integration import needs
 
 pytestmark = [pytest.mark.long, pytest.mark.essential]
@@ -25,12 +26,6 @@ SAMPLE = (
     "hosts with other tunnels",
 )
 """The mistakes that every run tests with real daemons. Set PYOVN_MISTAKES=all to test all of them."""
-
-
-def works(net: Network, line: str) -> bool:
-    """Whether a command succeeds."""
-    host, _, command = line.partition("# ")
-    return net.sh(host, command).status == 0
 
 
 def holds(net: Network, mistake: Mistake, *, is_certain: bool = True) -> bool:

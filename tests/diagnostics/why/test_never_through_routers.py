@@ -8,8 +8,8 @@ import pytest
 
 from pyovn.diagnostics.engine.reach.forging import OUTSIDE_ROUTER
 from pyovn.lab import load
-from tests.diagnostics.why.test_across_hosts import TENANTS, change
-from tests.diagnostics.why.test_routed_addresses import DROP, SEPARATE_UPLINK
+from tests.diagnostics.why.layouts import DROP, SEPARATE_UPLINK
+from tests.diagnostics.why.verdicts import TENANTS, change
 
 NO_SNAT = "lr-nat-del r2"
 SNAT = (

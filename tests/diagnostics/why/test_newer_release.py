@@ -8,9 +8,9 @@ from itertools import count
 
 import pytest
 
-from pyovn.cli import inspection, nbctl, sbctl, trace
+from pyovn.cli import nbctl, sbctl, trace
 from pyovn.cli.copies import ReadOnlyClient
-from pyovn.cli.why.servers import fetch_through
+from pyovn.cli.served_database import fetch_through
 from pyovn.command_io.ctl import connect
 from pyovn.command_io.database_copy import read_database
 from pyovn.diagnostics.model.database.fetch import fetch_in
@@ -28,9 +28,9 @@ from pyovn.ovsdb.foreign import Origin
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import NO_UUID, schema_of, tables_for, tables_of
 from pyovn.ovsdb.storage.record import snapshot
-from pyovn.programs.subcommands import graph, why
-from pyovn.programs.subcommands import inspection as programs
+from pyovn.programs.this_host import ThisHost
 from pyovn.schemas import nb, sb
+from tests.commands.running import run_pyovn, run_with
 
 NOTE = "pyovn knows only the features of OVN 26.03"
 NUMBERS = count(1)
@@ -220,17 +220,17 @@ def ctl(module, *words):
 
 
 TOOLS = {
-    "why": lambda pair, expected: why.main([*pair, "--no-hosts", "a", "b"]),
-    "check": lambda pair, expected: why.check([*pair, "--no-hosts", expected]),
-    "graph": lambda pair, expected: graph.main(pair),
-    "problems": lambda pair, expected: inspected(inspection.problems, pair),
-    "preview": lambda pair, expected: inspected(inspection.preview, [*pair, "lsp-del", "b"]),
+    "why": lambda pair, expected: run_pyovn("why", [*pair, "--no-hosts", "a", "b"]),
+    "check": lambda pair, expected: run_pyovn("check", [*pair, "--no-hosts", expected]),
+    "graph": lambda pair, expected: run_pyovn("graph", pair),
+    "problems": lambda pair, expected: inspected("problems", pair),
+    "preview": lambda pair, expected: inspected("preview", [*pair, "lsp-del", "b"]),
 }
 
 
 def inspected(command, words):
     out = io.StringIO()
-    status = command(words, {"OVN_RUNDIR": "/nonexistent"}, out, out, programs.run_here)
+    status = run_with(command, words, {"OVN_RUNDIR": "/nonexistent"}, out=out, err=out, host=ThisHost())
     print(out.getvalue())
     return status
 
@@ -260,14 +260,14 @@ def test_an_unknown_value_is_an_error_only_in_the_known_release(is_newer, tmp_pa
 
 def test_a_preview_names_the_option_that_it_cannot_examine(files, capsys):
     inspected(
-        inspection.preview,
+        "preview",
         [f"--nb={files[0]}", "lb-add", "l", "10.0.0.9", "10.0.0.2", "--", "set", "Load_Balancer", "l", "options:new=1"],
     )
     assert "the effect of options:new is not examined" in capsys.readouterr().out
 
 
 def test_a_preview_is_unknown_if_the_compared_packets_meet_something_unknown(files, capsys):
-    inspected(inspection.preview, [f"--nb={files[0]}", "acl-add", "s", "to-lport", "1", "tcp", "allow"])
+    inspected("preview", [f"--nb={files[0]}", "acl-add", "s", "to-lport", "1", "tcp", "allow"])
     output = capsys.readouterr().out
     assert "table Novelty" in output and "no change found" not in output, output
 
@@ -294,9 +294,3 @@ def test_the_databases_of_two_networks_are_refused(files, tool, tmp_path, capsys
     other = written(northbound(is_newer=False), tmp_path / "nb.db")
     assert TOOLS[tool]([f"--nb={other}", f"--sb={files[1]}"], files[2]) != 0
     assert "share no switch or router" in "".join(capsys.readouterr())
-
-
-@pytest.mark.parametrize("option", ["nb", "sb"])
-def test_a_preview_refuses_a_repeated_database(files, option, capsys):
-    assert TOOLS["preview"]([f"--nb={files[0]}", f"--sb={files[1]}", f"--{option}={files[0]}"], files[2]) != 0
-    assert f"--{option} is given more than once" in "".join(capsys.readouterr())

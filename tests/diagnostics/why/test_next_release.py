@@ -9,11 +9,11 @@ import pytest
 
 from pyovn.diagnostics.engine.reach.matches import actions_of
 from pyovn.logical.tables import Pipeline
-from pyovn.programs.subcommands import why
 from pyovn.schemas import nb, sb
-from tests.diagnostics.observe.test_observe import seen
+from tests.commands.running import run_pyovn
+from tests.diagnostics.faulty_labs import lab_with
+from tests.diagnostics.observe.watching import seen
 from tests.diagnostics.reach.next_release import RECORDING, longer_pipeline, take_over
-from tests.diagnostics.test_catalogue import lab_with
 from tests.diagnostics.why.small_network import in_lab
 
 NORTHD = "ovn-appctl -t ovn-northd"
@@ -35,7 +35,7 @@ SSH = "ip4.src == 10.0.1.3 && ip4.dst == 10.0.2.2 && ip.ttl == 9 && tcp.flags ==
     ],
 )
 def test_why_answers_as_for_the_known_release(question, status, said, capsys):
-    found = why.main([f"--nb={RECORDING}", *question.split()])
+    found = run_pyovn("why", [f"--nb={RECORDING}", *question.split()])
     out, err = capsys.readouterr()
     assert (found, said in out, "OVN 26.03.90" in err) == (status, True, True), out + err
 
@@ -119,7 +119,7 @@ def test_longer_pipeline_is_reported_by_the_hosts_and_followed_by_the_tools():
 
 @pytest.mark.long
 def test_flow_that_does_not_parse_is_counted_and_reported_while_it_exists():
-    lab = lab_with("acl-add web to-lport 9 'novelty == 1' drop")
+    lab = lab_with("acl-add web to-lport 9 'novelty == 1' allow")
     assert "novelty == 1" in lab.must("node1", "ovn-appctl -t ovn-controller debug/unusable-flows")
     assert "ovn-controller leaves out 1 logical flow that it cannot parse" in lab.sh("node1", "pyovn doctor").out
     lab.must("node1", "ovn-nbctl --wait=hv acl-del web")

@@ -204,6 +204,11 @@ def test_mistyped_match_is_ignored_in_a_known_release_but_not_in_a_newer_one(net
 
 
 def test_unreadable_flow_that_only_drops_does_not_doubt_a_never_line(net):
-    type_in(net, "acl-add db to-lport 5 ip drop -- acl-add db to-lport 6 'future.field == 8' drop")
+    type_in(net, "acl-add db to-lport 5 ip drop -- acl-add db to-lport 6 'udp.dst == 8' drop")
+    # A newer ovn-northd knows the field, and so passes it on.
+    net.must("node1", "ovn-appctl -t ovn-northd pause")
+    flow = net.must("node1", "ovn-sbctl --bare --columns=_uuid find Logical_Flow priority=1006").strip()
+    net.must("node1", f"""ovn-sbctl set Logical_Flow {flow} 'match="(future.field == 8)"'""")
     assert verdicts(as_newer(net), "vm1", "vm2", "icmp") == [False, False, "failed", "ok"]
     assert answer_in(as_newer(net), "vm1", "vm2").row.table == "ACL"
+    net.must("node1", "ovn-appctl -t ovn-northd resume")

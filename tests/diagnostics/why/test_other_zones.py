@@ -7,8 +7,7 @@ from __future__ import annotations
 import pytest
 
 from tests.diagnostics.why.small_network import in_lab, type_in
-from tests.diagnostics.why.test_across_hosts import gate
-from tests.diagnostics.why.test_routed_addresses import NO, UNKNOWN, YES, statuses
+from tests.diagnostics.why.verdicts import NO, UNKNOWN, YES, gate, statuses
 
 pytestmark = pytest.mark.ci_only
 

@@ -12,8 +12,8 @@ from itertools import takewhile
 
 import pytest
 
+from pyovn.cli.answers import preview
 from pyovn.cli.nbctl import foresight
-from pyovn.cli.why import preview
 from pyovn.diagnostics.engine.explain.survey import SurveyTerms
 from pyovn.diagnostics.engine.reach.traffic import describe
 from pyovn.diagnostics.tools.policy import difference
@@ -239,7 +239,7 @@ def test_address_set_change_alters_reachability_but_no_logical_flow(net, ordinar
 
 
 def test_preview_reports_new_problems_no_op_commands_and_constraint_violations(net, ordinary_only):
-    assert "New problems: 1\n" in net.must("node1", "ovn-nbctl --preview acl-add db to-lport 3 'tcp.dts == 22' drop")
+    assert "New problems: 1\n" in net.must("node1", "ovn-nbctl --preview acl-add db to-lport 3 'tcp.dts == 22' allow")
     assert net.must("node1", "ovn-nbctl --preview --may-exist ls-add db") == "Nothing would change.\n"
     refused = net.sh("node1", "ovn-nbctl --preview set Logical_Switch_Port vm1 name=vm2")
     assert (refused.status, refused.out) == (1, "") and "constraint violation" in refused.err

@@ -5,7 +5,6 @@ with --watch.
 from __future__ import annotations
 
 import json
-import os
 import re
 import socket
 import subprocess
@@ -13,54 +12,20 @@ import sys
 import time
 from contextlib import closing, contextmanager
 from http.client import HTTPConnection
-from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
 
 import pyovn
 from pyovn.cli.client import Target, Unreachable
-from pyovn.cli.why.servers import ServedDatabase
+from pyovn.cli.served_database import ServedDatabase
 from pyovn.command_io import blocking
 from pyovn.command_io.ctl_client import reach
+from tests.diagnostics.why.central_process import BIN, Central
 from tests.diagnostics.why.small_network import BASE
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.long
-
-BIN = Path(sys.executable).parent
-
-
-class Central:
-    """An ovn-central process in a directory, with the small network and no hosts."""
-
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self.env = {
-            "PATH": f"{BIN}:{os.environ['PATH']}",
-            **dict.fromkeys(("OVN_RUNDIR", "OVN_DBDIR", "OVS_RUNDIR"), str(folder)),
-        }
-
-    def start(self) -> None:
-        self.daemon = subprocess.Popen([BIN / "ovn-central", "--pidfile", "-vconsole:off"], env=self.env)
-        while self.sh("ovn-nbctl --wait=sb sync").returncode and self.daemon.poll() is None:
-            time.sleep(0.2)
-
-    def stop(self) -> None:
-        self.daemon.terminate()
-        self.daemon.wait()
-
-    def sh(self, line: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(
-            line, shell=True, env=self.env, cwd=self.folder, capture_output=True, text=True, timeout=120, check=False
-        )
-
-    def ask(self, request: str, command: str = "pyovn/why") -> str:
-        client = blocking.connect(f"unix:{self.folder}/ovn-central.{self.daemon.pid}.ctl")
-        try:
-            return client.call(command, [request])
-        finally:
-            client.close()
 
 
 @pytest.fixture(scope="module")
@@ -74,7 +39,7 @@ def central(tmp_path_factory):
 
 def test_why_prints_the_same_via_northd_via_the_database_servers_and_from_files(central):
     remotes = [f"unix:{central.folder}/ovn{name}_db.sock" for name in ("nb", "sb")]
-    status, text, is_final = json.loads(central.ask(json.dumps([remotes, ["vm1", "internet"], ["no-hosts"], []])))
+    status, text, is_final, _ = json.loads(central.ask(json.dumps([remotes, ["vm1", "internet"], ["no-hosts"], []])))
     assert status == 0 and is_final and "passes:  all\n" in text
     for options in (
         "--no-hosts",

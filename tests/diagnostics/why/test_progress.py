@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.cli.why import ask
-from tests.diagnostics.clouds.test_kinds_of_rows import Northbound, port
+from tests.commands.running import run_with
+from tests.diagnostics.clouds.northbound import Northbound, port
 
 
 class Terminal(Northbound):
@@ -27,7 +27,10 @@ class Terminal(Northbound):
 
     def run(self, *options):
         assert (
-            ask.run(["--nb=file", *options, "a", "b", "tcp/80"], {}, out=self, err=self, connect=None, host=self) == 1
+            run_with(
+                "why", ["--nb=file", *options, "a", "b", "tcp/80"], {}, out=self, err=self, connect=None, host=self
+            )
+            == 1
         )
         return self.events
 

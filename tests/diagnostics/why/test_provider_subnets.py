@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from pyovn.lab import load
-from tests.diagnostics.why.test_across_hosts import change
-from tests.diagnostics.why.test_choice_of_router import PLAN
-from tests.diagnostics.why.test_segments import NO, UNKNOWN, YES, answers, commits, configure, passes
+from tests.diagnostics.why.layouts import PLAN
+from tests.diagnostics.why.segments import NO, UNKNOWN, YES, answers, commits, configure, passes
+from tests.diagnostics.why.verdicts import change
 
 pytestmark = pytest.mark.ci_only
 

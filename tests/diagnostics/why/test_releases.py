@@ -5,8 +5,6 @@ from __future__ import annotations
 import gzip
 import io
 import lzma
-import tarfile
-from pathlib import Path
 
 import pytest
 
@@ -20,20 +18,9 @@ from pyovn.diagnostics.engine.reach.matches import _plain, actions_of
 from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.diagnostics.model.network.stages import DROPS, stage_named
 from pyovn.logical.tables import Pipeline
-from pyovn.programs.subcommands import graph, why
 from pyovn.schemas import nb, sb
-
-DATA = Path(__file__).parent / "data"
-RELEASES = sorted((Path(__file__).parents[2] / "histories" / "releases").glob("*.tar.xz"))
-
-
-def unpacked(archive, folder):
-    with tarfile.open(archive) as files:
-        for name in ("nb.db", "sb.db"):
-            (folder / name).write_bytes(
-                files.extractfile(next(each for each in files if each.name.endswith(name))).read()
-            )
-    return folder / "nb.db", folder / "sb.db"
+from tests.commands.running import run_pyovn
+from tests.diagnostics.why.other_releases import DATA, RELEASES, unpacked
 
 
 @pytest.fixture(scope="module")
@@ -102,10 +89,18 @@ def test_every_diagnostic_command_reads_database_files(tmp_path, capsys, damage,
         return status
 
     for command, status, said in (
-        (lambda: why.main([*files, "--no-hosts", "web3", "db2", "tcp/5432"]), 1, "ACL to-lport 1001 of port group sg"),
-        (lambda: why.check([*files, "--no-hosts", "--well-behaved", str(tmp_path / "expected")]), 0, "1 of 1 hold"),
-        (lambda: why.check([*files, "--well-behaved", str(tmp_path / "expected")]), 0, "1 of 1 hold"),
-        (lambda: graph.main(files), 0, "switch web"),
+        (
+            lambda: run_pyovn("why", [*files, "--no-hosts", "web3", "db2", "tcp/5432"]),
+            1,
+            "ACL to-lport 1001 of port group sg",
+        ),
+        (
+            lambda: run_pyovn("check", [*files, "--no-hosts", "--well-behaved", str(tmp_path / "expected")]),
+            0,
+            "1 of 1 hold",
+        ),
+        (lambda: run_pyovn("check", [*files, "--well-behaved", str(tmp_path / "expected")]), 0, "1 of 1 hold"),
+        (lambda: run_pyovn("graph", files), 0, "switch web"),
         (lambda: run_nbctl("problems"), 0, ""),
         (lambda: run_nbctl("--preview", "lsp-del", "db2"), 0, "lost"),
         (lambda: run_nbctl("lsp-del", "db2"), 1, "is a file, which is only read"),

@@ -7,9 +7,9 @@ import json
 
 import pytest
 
-from tests.diagnostics.test_catalogue import SET, lab_with, pings
+from tests.diagnostics.faulty_labs import SET, lab_with, pings
+from tests.diagnostics.why.layouts import ROUTER, SECOND_ROUTER
 from tests.diagnostics.why.small_network import type_in
-from tests.diagnostics.why.test_broken_links import ROUTER, SECOND_ROUTER
 
 pytestmark = pytest.mark.long
 

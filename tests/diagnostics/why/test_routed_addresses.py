@@ -7,22 +7,15 @@ import json
 import pytest
 
 from pyovn.lab import load
+from tests.diagnostics.why.layouts import DROP, SEPARATE_UPLINK
 from tests.diagnostics.why.small_network import type_in
-from tests.diagnostics.why.test_across_hosts import TENANTS, change, gate
+from tests.diagnostics.why.verdicts import NO, TENANTS, UNKNOWN, YES, change, gate, statuses
 
 pytestmark = pytest.mark.ci_only
 
-SEPARATE_UPLINK = """
-lsp-del outside-r2 -- ls-add uplink -- lsp-add-router-port uplink uplink-r2 r2-outside -- lsp-add-localnet-port uplink wire outside
-"""  # noqa: E501
-"""Gives the second router its own switch on the physical network, as Incus and ovn-kubernetes do."""
 FORWARD = "lb-add forward 198.51.100.9:80 10.0.2.2:80 -- lr-lb-add r2 forward"
 FLOATING_IP = "lr-nat-add r2 dnat_and_snat 198.51.100.9 10.0.2.2"
 ON_LINK_FLOATING_IP = "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2"
-DROP = """acl-add blue to-lport 1 'outport == "b" && ip' drop"""
-YES = 0
-NO = 1
-UNKNOWN = 2
 
 
 @pytest.fixture
@@ -30,12 +23,6 @@ def lab():
     made = load(TENANTS)
     change(made, SEPARATE_UPLINK.strip())
     return made
-
-
-def statuses(lab, question, options=""):
-    """The exit statuses of `pyovn why` and of a `must` line."""
-    lines = f"pyovn why --no-preview {options} {question}", f"echo must {question} | pyovn check {options} -"
-    return {lab.sh("node1", line).status for line in lines}
 
 
 def test_internet_reaches_a_vip_through_the_router_that_has_it(lab):

@@ -7,7 +7,8 @@ from __future__ import annotations
 import pytest
 
 from pyovn.lab import load
-from tests.diagnostics.why.test_across_hosts import change
+from tests.diagnostics.why.segments import FAR, NO, UNKNOWN, YES, answers, commits, configure, passes
+from tests.diagnostics.why.verdicts import change
 
 PLAN = """
 hosts: 3
@@ -28,11 +29,7 @@ GATEWAY = (
     "-- lrp-set-gateway-chassis out node3 -- lr-route-add r 0.0.0.0/0 198.18.2.1 "
     "-- lr-nat-add r dnat_and_snat 198.18.2.20 10.0.1.2"
 )
-FAR = "192.0.2.7"
 FLOATING = "198.18.2.20"
-YES = 0
-NO = 1
-UNKNOWN = 2
 CUTS = [
     "lsp-del {port}",
     "lsp-set-enabled {port} disabled",
@@ -40,25 +37,6 @@ CUTS = [
     "lsp-set-options {port} network_name=other",
     "set Logical_Switch_Port {port} tag_request=55",
 ]
-
-
-def configure(lab, name, address, router, *options):
-    """Give a VM an address in a /24 and a default route, and give its port DHCP options that say the same."""
-    lab.must(
-        name,
-        f"ip addr flush dev {name} && ip addr add {address}/24 dev {name} && ip route replace default via {router}",
-    )
-    settings = (
-        f"router={router}",
-        f"server_id={router}",
-        "server_mac='\"02:00:00:00:00:99\"'",
-        "lease_time=3600",
-        *options,
-    )
-    row = (
-        f"create DHCP_Options cidr={address.rpartition('.')[0]}.0/24 {' '.join(f'options:{each}' for each in settings)}"
-    )
-    change(lab, f"-- --id=@row {row} -- set Logical_Switch_Port {name} dhcpv4_options=@row")
 
 
 @pytest.fixture
@@ -83,25 +61,6 @@ def lab():
     for name, rack, last in (("a", 1, 11), ("b", 2, 11), ("c", 1, 12)):
         configure(made, name, f"198.18.{rack}.{last}", f"198.18.{rack}.1")
     return made
-
-
-def passes(lab, source, address):
-    """Whether a real ping is answered."""
-    host, option = ("outside", f"-I {FAR}") if source == "internet" else (source, "")
-    return any(
-        lab.sh(host, f"ping -c 1 -W 3 {option} {address.replace('internet', FAR)}").status == 0 for _ in range(2)
-    )
-
-
-def answers(lab, source, address):
-    """The exit statuses of `pyovn why`, and of `pyovn check` for a `must` line."""
-    lines = (f"pyovn why --no-preview {source} {address}", f"echo must {source} {address} | pyovn check -")
-    return {lab.sh("node1", line).status for line in lines}
-
-
-def commits(lab, line, commands, prefix=""):
-    lab.must("node1", f"echo {line} > expected")
-    return lab.sh("node1", f"{prefix} ovn-nbctl --wait=sb --check=expected {commands}").status == 0
 
 
 @pytest.mark.long

@@ -4,18 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from tests.diagnostics.why.layouts import PORT, port
 from tests.diagnostics.why.small_network import in_lab, rows_of, type_in
-from tests.diagnostics.why.test_across_hosts import gate
-from tests.diagnostics.why.test_routed_addresses import statuses
+from tests.diagnostics.why.verdicts import gate, statuses
 
 pytestmark = pytest.mark.ci_only
-
-PORT = "Logical_Switch_Port"
-
-
-def port(name, addresses, more="", switch="db"):
-    """The commands that add a port without the duplicate test of `lsp-set-addresses`."""
-    return f"""lsp-add {switch} {name} -- set {PORT} {name} 'addresses="{addresses}"' {more}"""
 
 
 SAME_IP = "02:00:00:00:02:09 10.0.2.2"

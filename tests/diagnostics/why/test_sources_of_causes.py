@@ -14,7 +14,7 @@ from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.row import tables_of
 from pyovn.query import Engine
 from pyovn.schemas import nb
-from tests.diagnostics.test_catalogue import lab_with, pings, problems
+from tests.diagnostics.faulty_labs import lab_with, pings, problems
 from tests.diagnostics.why.small_network import type_in
 from tests.northd.differential import new_database
 from tests.northd.random_rows import random_history

@@ -10,7 +10,7 @@ from tests.diagnostics.reach.networks import servers
 from tests.diagnostics.why.mistakes import GET, PING, PING_IN, PING_OUT
 from tests.diagnostics.why.rare_mistakes import BALANCER
 from tests.diagnostics.why.small_network import type_in
-from tests.diagnostics.why.test_mistakes import works
+from tests.diagnostics.why.verdicts import works
 
 FLOATING = "lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.3"
 DYNAMIC = "set Logical_Switch db other_config:subnet=10.0.2.0/24 -- lsp-set-addresses vm2 '02:00:00:00:02:02 dynamic'"

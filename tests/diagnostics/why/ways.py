@@ -5,17 +5,19 @@ from __future__ import annotations
 import json
 import shlex
 
-from pyovn.cli.why import ask
-from pyovn.cli.why.host_access import HostAccess
 from pyovn.command_io.ctl import connect
+from pyovn.commands.host import Host
+from tests.commands.running import run_with
 
 
-class _WithNorthd(HostAccess):
+class _WithNorthd(Host):
     def __init__(self, lab):
         self._lab = lab
         self.has_answered = False
 
-    def ask_compiler(self, request):
+    def ask_northd(self, command, request, *, is_long=False):
+        if is_long:
+            return None
         reply = self._lab.must("node1", f"ovn-appctl -t ovn-northd pyovn/why {shlex.quote(request)}").strip()
         self.has_answered = bool(reply)
         return reply
@@ -28,14 +30,15 @@ def through_northd(lab, words, output, *, may_decline=False):
     """
     host = _WithNorthd(lab)
     with lab.lock:
-        status = ask.run(words, {}, out=output, err=output, connect=lab.nodes["node1"].connect, host=host)
+        status = run_with("why", words, {}, out=output, err=output, connect=lab.nodes["node1"].connect, host=host)
     assert host.has_answered or may_decline
     return status
 
 
 def through_sockets(sockets, words, output):
     """Ask through real Unix sockets, which `lab_sockets.serving` has opened."""
-    return ask.run(
+    return run_with(
+        "why",
         [f"--nb={sockets.northbound}", f"--sb={sockets.southbound}", *words],
         {},
         out=output,

@@ -14,16 +14,8 @@ from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.ovsdb.storage.record import snapshot
-from pyovn.programs.subcommands import graph, inspection, why
 from pyovn.schemas import nb, sb
-
-COMMANDS = {
-    "why": why.main,
-    "check": why.check,
-    "problems": inspection.problems,
-    "preview": inspection.preview,
-    "graph": graph.main,
-}
+from tests.commands.running import run_pyovn
 
 
 class _Client:
@@ -97,4 +89,4 @@ def write(directory, me, files):
 def run(capsys, line):
     """The exit status and the output of a command of `pyovn`."""
     command, *words = shlex.split(line)
-    return COMMANDS[command](words), "".join(capsys.readouterr())
+    return run_pyovn(command, words), "".join(capsys.readouterr())

@@ -9,13 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.cli.graph import all_zones
-from pyovn.cli.options import parse_options
 from pyovn.command_io.sources import FileSource
 from pyovn.diagnostics.tools.map.view import View
 from pyovn.ovsdb.engine.database import Database
-from pyovn.programs.subcommands import map as map_command
-from pyovn.programs.subcommands.why import question_run
+from pyovn.programs import map_server
+from tests.commands.running import call_of
 from tests.diagnostics.zones.nodes import node_files, run, write
 from tests.runtime.processes import Place
 
@@ -374,10 +372,10 @@ def test_pipeline_runs_within_a_zone_but_not_across_zones(capsys):
 
 @pytest.mark.long
 def test_map_answers_across_zones_with_the_boxes_of_its_picture():
-    network = all_zones(question_run(), parse_options([f"--nb={RECORDED}"], map_command.OPTIONS, zones=True))
+    network = call_of("map", f"--nb={RECORDED}").databases.network_of_bundle()
     drawn, boxes = network.drawn()
     view = View(*network.stores, is_live=False, drawn=drawn)
-    found = map_command.ZoneQuestions(None, view, network, boxes)._answer(
+    found = map_server.ZoneQuestions(None, view, network, boxes)._answer(
         ["shop/client-n1", "shop/web-n2", "tcp/80"], [], tests_fix=False
     )
     titles = {place.id: place.title for place in view.seen().places}

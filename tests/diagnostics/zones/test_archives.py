@@ -4,10 +4,8 @@ import gzip
 import io
 import lzma
 import os
-import shutil
 import subprocess
 import sys
-import tarfile
 import tempfile
 import zipfile
 from functools import cache
@@ -16,10 +14,10 @@ from random import Random
 
 import pytest
 
-from pyovn.command_io import zstd
-from pyovn.command_io.archives import ArchiveError, Limits, Search, is_bundle
+from pyovn.command_io.archives import ArchiveError, Limits, Search, is_bundle, zstd
 from pyovn.ovsdb.storage.log import encode
 from tests.diagnostics.zones.nodes import node_files, run
+from tests.diagnostics.zones.tar_files import tar
 from tests.docs.pages import blocks
 
 DROP = "acl-add n2 to-lport 1 'tcp.dst == 22' drop"
@@ -28,20 +26,6 @@ DROP = "acl-add n2 to-lport 1 'tcp.dst == 22' drop"
 @cache
 def node(me, *commands, time_ms=2):
     return node_files(me, northbound=commands, time_ms=time_ms)
-
-
-def tar(members, compress=bytes):
-    """A tar file of a dict of contents, which may be links."""
-    data = io.BytesIO()
-    with tarfile.open(fileobj=data, mode="w") as archive:
-        for name, content in members.items():
-            info = tarfile.TarInfo(name)
-            if isinstance(content, bytes):
-                info.size = len(content)
-            else:
-                info.type, info.linkname, content = tarfile.SYMTYPE, str(content), b""
-            archive.addfile(info, io.BytesIO(content))
-    return compress(data.getvalue())
 
 
 def zipped(members):
@@ -224,14 +208,10 @@ def test_archive_beyond_a_limit_is_refused(archive, limits, said, tmp_path):
         Search(str(tmp_path / "a"), len, limits)
 
 
-needs_zstd = pytest.mark.skipif(not shutil.which("zstd"), reason="needs the program zstd")
-
-
 def zst(data):
-    return subprocess.run(["zstd", "-1"], input=data, capture_output=True, check=True, timeout=60).stdout
+    return zstd.compress(data)
 
 
-@needs_zstd
 def test_archive_that_is_compressed_with_zstd_is_read(tmp_path):
     noise = Random(0).randbytes(300_000)
     skippable = b"\x50\x2a\x4d\x18" + bytes(4)
@@ -242,27 +222,18 @@ def test_archive_that_is_compressed_with_zstd_is_read(tmp_path):
     assert ([file.read() for file in search.found], search.notes) == (node(1), [])
 
 
-@needs_zstd
 @pytest.mark.parametrize(
     ("archive", "said"),
     [
         (lambda: zst(tar({"a": b""}) + bytes(1 << 20)), "unpacks to more than"),
         (lambda: tar({"a": Random(0).randbytes(300_000)}, zst)[:200_000], "is cut off or damaged"),
-        (lambda: zstd.MAGICS[0] + bytes([255]) * 300_000, "is cut off or damaged"),
+        (lambda: zst(b"")[:4] + bytes([255]) * 300_000, "is cut off or damaged"),
     ],
 )
 def test_zstd_has_the_same_limits(archive, said, tmp_path):
     (tmp_path / "a").write_bytes(archive())
     with pytest.raises(ArchiveError, match=said):
         Search(str(tmp_path / "a"), len, Limits(unpacked=1 << 19))
-
-
-def test_missing_zstd_is_named(tmp_path, capsys, monkeypatch):
-    monkeypatch.setenv("PATH", str(tmp_path))
-    monkeypatch.setitem(sys.modules, "compression.zstd", None)
-    (tmp_path / "a").write_bytes(zstd.MAGICS[0])
-    status, text = run(capsys, f"why --nb={tmp_path}/a a b")
-    assert (status, text.count("\n"), "install the program zstd" in text) == (2, 1, True)
 
 
 KUBECTL = """#!/bin/sh

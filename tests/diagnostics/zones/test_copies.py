@@ -15,7 +15,7 @@ from pyovn.runtime.io.storage import disk_world
 from pyovn.schemas import nb, sb
 from tests.diagnostics.zones.cluster import START_MS, Cloud, store
 from tests.diagnostics.zones.nodes import node_files, run
-from tests.diagnostics.zones.test_archives import tar
+from tests.diagnostics.zones.tar_files import tar
 
 DROP = "acl-add s to-lport 1000 'outport == \"b\" && tcp.dst == 22' drop"
 SSH = "--no-preview a b tcp/22"

@@ -119,13 +119,16 @@ class Switch:
         settings = f"other_config:datapath-provider={self.provider} other_config:max-idle=600000"
         self.run(f"ovs-vsctl --retry --no-wait init -- set open_vswitch . {settings}")
 
-    def start(self, kind=None):
-        """Start this switch, or one of another kind in its place, and wait until it has applied its configuration."""
+    def start(self, kind=None, wrapper=""):
+        """Start this switch, or one of another kind in its place, and wait until it has applied its configuration.
+
+        `wrapper` is a command that runs the switch.
+        """
         kind = kind or self.kind
         # In a kernel's first ten seconds, Open vSwitch 3.1 counts no processors, and starts no thread for upcalls.
         until(lambda: time.monotonic() > 10)
         program = "ovs-vswitchd" if kind == THEIRS else f"{sys.executable} -m pyovn.programs.ovs_vswitchd"
-        self.daemon = self._spawn(f"{program} --unixctl={self.folder}/ctl -vconsole:off --log-file")
+        self.daemon = self._spawn(f"{wrapper} {program} --unixctl={self.folder}/ctl -vconsole:off --log-file")
         self.vsctl(f"set open_vswitch . external_ids:start={self.daemon.pid}")
 
     def stop(self, how=signal.SIGTERM):
@@ -193,8 +196,8 @@ class Host(Switch):
             ]
         self.vsctl(*commands)
 
-    def start(self, kind=None):
-        super().start(kind)
+    def start(self, kind=None, wrapper=""):
+        super().start(kind, wrapper)
         if (kind or self.kind) != THEIRS:
             assert self.appctl("dpif/show-provider").startswith(DESCRIPTIONS[kind or self.kind])
         self.ofctl("add-tlv-map", "{class=0x102,type=0x80,len=4}->tun_metadata0")

@@ -5,17 +5,17 @@ pyovn doctor $KEYS --timeout=120 --probe --json  # 1
 pyovn why --json vm1 dns  # 1
 pyovn why --json vm1 metadata  # 1
 
-# why with a probe (since 26.3.10)
+# why with a probe
 pyovn why --probe --json vm3 db1 tcp/5432  # 1
 
-# why with a capture, for which nobody sends a packet (since 26.3.11)
+# why with a capture, for which nobody sends a packet
 pyovn why --capture --json vm3 db1 tcp/5432  # 1
 
-# traffic counters (since 26.3.12)
+# traffic counters
 pyovn traffic --nb=$NB --sb=$SB $KEYS --json --timeout=60
 pyovn metrics --traffic --nb=$NB --sb=$SB $KEYS
 
-# drain and undrain of the only gateway (since 26.3.12)
+# drain and undrain of the only gateway
 pyovn drain --json --timeout=30  # 1
 pyovn undrain --json --timeout=30
 

@@ -5,7 +5,7 @@ pyovn why $DATABASES --json --packets --all --from switch:web,-vm3 --to @databas
 pyovn why $DATABASES --json vm1 dhcp
 pyovn why $DATABASES vm1 nobody  # 2
 
-# why with a size (since 26.3.10)
+# why with a size
 pyovn why $DATABASES --json --no-history --size=1000 vm1 vm3
 
 # check

@@ -13,7 +13,7 @@ pyovn lab --example
 printf '```console\n# ovn-nbctl ls-add red\n```\n' >page.md
 pyovn lab --quiet --json page.md
 
-# lab from databases (since 26.3.10)
+# lab from databases
 pyovn lab --nb=nb.db --sb=sb.db $KEYS --outside=outside.toml --serve=served --detach --tcp
 pyovn lab --at=served --timeout=120 --stop
 pyovn lab --srcdir=sources
@@ -50,17 +50,22 @@ ovsdb-tool db-local-address first.db
 ovsdb-tool check-cluster first.db
 ovsdb-tool cluster-to-standalone standalone.db first.db
 
-# replace and restore (since 26.3.11)
+# replace and restore
 install -D /bin/true upstream/sbin/ovsdb-server
 pyovn replace --prefix=upstream --check --json --timeout=60  # 2
 pyovn replace --prefix=upstream --force ovsdb-server
 pyovn restore --prefix=upstream --check --json --timeout=60
 pyovn restore --prefix=upstream --force ovsdb-server
 
-# restore with the changes, and doctor with a prefix, neither of which finds its files (since 26.3.12)
+# restore with the changes, and doctor with a prefix, neither of which finds its files
 pyovn restore --prefix=absent --keep-changes ovn-northd  # 2
 pyovn doctor --prefix=absent  # 2
 
-# sample, and undo with --nb (since 26.3.11)
+# sample, and undo with --nb
 pyovn sample openstack
 pyovn undo --nb=nb.db --json
+
+# samples by name, and completion (since 26.3.13)
+pyovn problems --sample=openstack
+pyovn lab --sample=openstack --command=show
+pyovn completion bash

@@ -13,7 +13,7 @@ from pyovn.vswitch.commands.contents import COMMANDS
 from pyovn.vswitch.conntrack.table import DNAT, SNAT
 from tests.vswitch import board as boards
 from tests.vswitch.conntrack.frames import ECHO, icmp, tcp, udp
-from tests.vswitch.conntrack.test_errors import answer
+from tests.vswitch.conntrack.replies import answer
 
 CLIENT = 1
 SERVER = 2

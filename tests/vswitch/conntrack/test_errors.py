@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.packet import slot
 from pyovn.packet.checksum import checksum
-from pyovn.packet.flow import parse_flow
 from pyovn.vswitch.conntrack.table import RELATED, REPLY
 from tests.vswitch.board import Board, make_board, parse_rule
-from tests.vswitch.conntrack.frames import ADDRESS, ECHO, ECHO_REPLY, HEADER, icmp, tcp, udp
+from tests.vswitch.conntrack.frames import ADDRESS, ECHO, HEADER, icmp, tcp, udp
+from tests.vswitch.conntrack.replies import L3, answer
 
 CLIENT = 1
 SERVER = 2
@@ -22,7 +21,6 @@ TRANSLATIONS = {
     "destination": ("nat(dst=10.0.0.8)", "nat(dst=fc00::8)"),
     "port": ("nat(src=10.0.0.9:5000-5100)", "nat(src=[fc00::9]:5000-5100)"),
 }
-L3 = 14
 
 
 def translating(kind: str) -> Board:
@@ -44,21 +42,6 @@ def begin(family: int, protocol: str, client: int = CLIENT) -> bytes:
     if protocol == "icmp":
         return icmp(family, client, SERVER, (ECHO[family], 0), b"\1\2\0\1ping")
     return udp(family, client, SERVER, 1000, 53) if protocol == "udp" else tcp(family, client, SERVER, (1000, 80), 2)
-
-
-def answer(family: int, out: bytes) -> bytes:
-    """The server's reply to the frame `out`, as the server received it."""
-    flow = parse_flow(out)
-    payload = out[L3 + HEADER[family] :]
-    size = ADDRESS[family]
-    client = out[L3 + HEADER[family] - size - 1]
-    server = out[L3 + HEADER[family] - 1]
-    ports = flow[slot.TP_DST], flow[slot.TP_SRC]
-    if flow[slot.NW_PROTO] == 17:
-        return udp(family, server, client, *ports)
-    if flow[slot.NW_PROTO] == 6:
-        return tcp(family, server, client, ports, 0x12)
-    return icmp(family, server, client, (ECHO_REPLY[family], 0), payload[4:])
 
 
 @pytest.mark.parametrize("quoted", [8, 24, 100])

@@ -23,7 +23,7 @@ from pyovn.vswitch.effects import Connect
 from pyovn.vswitch.host.bridge_sessions import Sessions
 from pyovn.vswitch.sessions.session import OpenBundle, Session
 from tests.vswitch.board import make_board, parse_rule
-from tests.vswitch.host.test_dummy import Host
+from tests.vswitch.host.dummy_host import Host
 from tests.waiting import PATIENCE_S, eventually
 
 

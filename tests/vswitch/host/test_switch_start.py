@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.leftovers import Processes
-from tests.vswitch.host.test_dummy import FRAME, SWITCH, Host
+from tests.vswitch.host.dummy_host import FRAME, SWITCH, Host
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.long

@@ -35,6 +35,7 @@ from pyovn.diagnostics.model.network.stages import ACL_EVAL, is_refusal, stage_n
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.logical.lexer import STRING_LITERAL, unquote
+from pyovn.logical.port_security import enforced
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
@@ -151,7 +152,7 @@ class Compilation:
         yield from ports.values()
         if self.has_port_security:
             for row in bindings:
-                yield ports[row.logical_port]._replace(key=(SECURITY, row.logical_port, frozenset(row.port_security)))
+                yield ports[row.logical_port]._replace(key=(SECURITY, row.logical_port, enforced(row.port_security)))
         for flow in self._flows_in(Stage.LS_IN_L2_UNKNOWN, Stage.LS_OUT_APPLY_PORT_SEC):
             found = _TO_PORT.fullmatch(flow.match)
             name = unquote(found[1]) if found else _NO_PORT

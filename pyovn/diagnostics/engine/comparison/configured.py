@@ -21,6 +21,7 @@ from pyovn.diagnostics.engine.comparison.rules import (
 from pyovn.diagnostics.model.database.rows import FetchedRows
 from pyovn.diagnostics.model.network.addresses import PortAddress, addresses_in, parse_address
 from pyovn.logical.actions.learned import parse_endpoint
+from pyovn.logical.port_security import enforced
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.vips import parse_vip
 from pyovn.packet.address import parse_mac
@@ -73,7 +74,7 @@ class Configuration:
             key = port.options.get(SwitchPortOptions.requested_tnl_key)
             rule = _switch_port(port)._replace(is_required=not key or requested_keys[key] == 1)
             yield rule
-            yield rule._replace(key=(SECURITY, port.name, frozenset(port.port_security)))
+            yield rule._replace(key=(SECURITY, port.name, enforced(port.port_security)))
             if port.enabled is False:
                 yield rule._replace(
                     key=("disabled", port.name), is_required=rule.is_required and port.type != "external"

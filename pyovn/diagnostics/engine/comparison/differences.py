@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 from pyovn.catalogue.fault import Row
 from pyovn.diagnostics.engine.comparison.compiled import Compilation
 from pyovn.diagnostics.engine.comparison.configured import Configuration, is_valid_port
-from pyovn.diagnostics.engine.comparison.rules import EVERYTHING, SECURITY, Rule, address_tests, prefix_of
+from pyovn.diagnostics.engine.comparison.rules import EVERYTHING, SECURITY, Rule, address_tests, bare, prefix_of
 from pyovn.diagnostics.engine.reach.conjuncts import conjuncts
 from pyovn.diagnostics.model.database.fetch import undone
 from pyovn.diagnostics.model.database.memory import remembered
@@ -24,6 +24,7 @@ from pyovn.diagnostics.model.database.rows import FetchedRows
 from pyovn.diagnostics.model.network.provenance import Copy, Provenance
 from pyovn.diagnostics.model.network.view import NORTHBOUND, ReadNetwork
 from pyovn.diagnostics.model.network.words import called, place
+from pyovn.logical.user_rules import original_match
 from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
@@ -165,7 +166,9 @@ def _between_databases(network: ReadNetwork, datapath: Datapath, provenance: Pro
     compilation = Compilation(network, datapath)
     if compilation.has_named_stages:
         configured = configuration.rules(owner)
-        compiled = {(rule.table, rule.key): rule for rule in compilation.rules()}
+        keys = {(rule.table, rule.key) for rule in configured}
+        rules = (rule if (rule.table, rule.key) in keys else _as_written(network, rule) for rule in compilation.rules())
+        compiled = {(rule.table, rule.key): rule for rule in rules}
         for rule in configured:
             if rule.key[0] == SECURITY and not compilation.has_port_security:
                 continue
@@ -173,12 +176,21 @@ def _between_databases(network: ReadNetwork, datapath: Datapath, provenance: Pro
                 phrase, row = _described(rule, datapath)
                 sentence = f"the southbound database lacks {phrase}, or has another version{ending}"
                 yield Difference(sentence, row, *_scope(rule))
-        keys = {(rule.table, rule.key) for rule in configured}
         unexplained = [rule for key, rule in compiled.items() if key not in keys]
         yield from _only_compiled(network, datapath, unexplained, ending)
         yield from _address_sets(network, datapath, configured, ending)
     yield from _missing_routers(network, datapath, ending)
     yield from _global_rows(network, provenance, ending)
+
+
+def _as_written(network: ReadNetwork, rule: Rule) -> Rule:
+    """A compiled rule with the key of its faulty ACL or policy, if `ovn-northd` has given the flow another match."""
+    flow = rule.row
+    if rule.table not in (nb.ACL, nb.LogicalRouterPolicy) or not isinstance(flow, sb.LogicalFlow):
+        return rule
+    compiled = bare(flow.match)
+    written = bare(original_match(flow.match, network.tags_of(flow)))
+    return rule._replace(key=tuple(written if part == compiled else part for part in rule.key))
 
 
 def _scope(rule: Rule) -> tuple[str, bool]:

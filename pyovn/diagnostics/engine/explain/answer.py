@@ -101,7 +101,7 @@ def answer(
 ) -> Answer:
     """Whether traffic from `source` reaches `destination`. Each is a port, a VM's name, an address, or `internet`.
 
-    The databases are on a server (`pyovn.cli.why.servers.fetch_through`), or in this process
+    The databases are on a server (`pyovn.cli.served_database.fetch_through`), or in this process
     (`pyovn.diagnostics.model.database.fetch.fetch_in`). `interfaces` are the Interface rows of the local switch. With a
     `provenance`, the databases are compared along the path. Raises `Unclear` if a name matches no port, or several.
     """

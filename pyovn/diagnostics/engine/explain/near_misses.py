@@ -32,6 +32,7 @@ from pyovn.diagnostics.model.network.hosts import may_run_upstream
 from pyovn.diagnostics.model.network.stages import ACL_ACTION, ACL_EVAL, decides_to_drop
 from pyovn.diagnostics.model.network.words import called
 from pyovn.logical.expression import Compare
+from pyovn.logical.set_names import group_of_set
 from pyovn.logical.uses import match_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
@@ -276,8 +277,8 @@ def _by_missing_set(question: Question, condition: str) -> str:
 
 def _group_of_set(name: str) -> str:
     """The port group for which ovn-northd would make an address set of this name; empty if there is none."""
-    group, _, family = name.rpartition("_")
-    return group if family in ("ip4", "ip6") else ""
+    group, _ = group_of_set(name) or ("", 0)
+    return group
 
 
 def _set_title(question: Question, name: str) -> str:

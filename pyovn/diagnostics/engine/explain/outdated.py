@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from pyovn.catalogue import releases
 from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.catalogue.hosts import runs_controller, title_of
+from pyovn.catalogue.reports import encryption_faults
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.model.database.ports import LogicalPort
@@ -43,12 +44,24 @@ def outdated_on_path(question: Question) -> Iterator[Fault]:
     if question.on_hosts:
         yield from outdated(question.network, lambda hosts: hosts & hosts_on_path(question))
         yield from _too_old(question.network, hosts_on_path(question))
+        yield from _unencrypted(question.network, hosts_on_path(question))
 
 
 def outdated_at(question: Question, port: LogicalPort) -> Iterator[Fault]:
     """The `outdated` evidence for a request that the host of a port answers by itself."""
     if question.on_hosts:
         yield from outdated(question.network, lambda hosts: hosts & {question.network.host_of(port)})
+
+
+def _unencrypted(network: ReadNetwork, hosts: Iterable[int]) -> Iterator[Fault]:
+    """The evidence about those of the hosts that have not followed `ipsec=true`, if the path has a tunnel."""
+    names = sorted(chassis.name for chassis in map(network.chassis, hosts) if chassis)
+    if len(names) < 2:
+        return
+    for row in network.southbound.among(sb.ChassisPrivate, "name", names, columns="name external_ids"):
+        for fault in encryption_faults(row.external_ids):
+            sentence = f"chassis {row.name} reports: {fault.sentence}; pyovn's switch blocks unencrypted tunnels"
+            yield Fault(sentence, Row("Chassis", row.name, "name"), fate=Fate.AT_RISK)
 
 
 def _too_old(network: ReadNetwork, hosts: Iterable[int]) -> Iterator[Fault]:

@@ -17,18 +17,20 @@ from pyovn.diagnostics.engine.reach.space import Box, Divided
 from pyovn.diagnostics.engine.reach.values import HOST, INPORT, cases, few_numbers, within
 from pyovn.diagnostics.model.database.memory import remembered
 from pyovn.diagnostics.model.database.ports import JOINED
-from pyovn.diagnostics.model.network.addresses import parse_address
 from pyovn.diagnostics.model.network.hosts import may_run_upstream
 from pyovn.diagnostics.model.network.view import ANY_HOST, NO_HOST, ReadNetwork
 from pyovn.logical.actions.environment import Action
 from pyovn.logical.actions.read import parse_actions
 from pyovn.logical.actions.reader import ActionContext
 from pyovn.logical.annotate import annotate
+from pyovn.logical.constants import Format, is_prefix
 from pyovn.logical.lexer import LogicalError
-from pyovn.logical.parser import NO_SCOPE, Scope, parse
+from pyovn.logical.parser import NO_SCOPE, Scope, parse, parse_member
 from pyovn.logical.sets import Range, merge
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.logical.tables import Pipeline
+from pyovn.logical.uses import match_uses
+from pyovn.logical.widening import parse_error
 from pyovn.packet.address import parse_ipv4
 from pyovn.schemas import sb
 
@@ -129,6 +131,13 @@ def _unless_ignored(groups: list[str], network: ReadNetwork, packets: PacketSet,
     return _on_each_host(
         packets, boxes, lambda host, some: ([], some) if may_run_upstream(network, host) else (some, [])
     )
+
+
+def match_error(network: ReadNetwork, match: str) -> str:
+    """The reason why a host cannot compile a match, or an empty string."""
+    uses = match_uses(match)
+    rows = network.southbound.among(sb.AddressSet, "name", uses.address_sets)
+    return parse_error(match, Scope({row.name: row.addresses for row in rows}, dict.fromkeys(uses.port_groups, ())))
 
 
 def empty_groups(network: ReadNetwork, datapath_key: int, groups: list[str]) -> list[str]:
@@ -250,10 +259,14 @@ def _range_of(text: str, version: str) -> Range | None:
     """The first and last address of a prefix. None unless it is a valid address or prefix of that IP version."""
     if version == "4" and (number := parse_ipv4(text)) is not None:
         return number, number
-    prefix = parse_address(text)
-    if prefix is None or prefix.ipv6 != (version == "6"):
+    member = parse_member(text)
+    if member is None or member.format is not (Format.IPV4 if version == "4" else Format.IPV6):
         return None
-    return prefix.ip & prefix.mask, prefix.ip | SYMBOLS[f"ip{version}.src"].full & ~prefix.mask
+    symbol = SYMBOLS[f"ip{version}.src"]
+    mask = symbol.full if member.mask is None else member.mask
+    if not is_prefix(mask, symbol.bits):
+        return None
+    return member.value, member.value | symbol.full & ~mask
 
 
 @lru_cache(maxsize=KEPT)

@@ -358,12 +358,13 @@ def _balance(walk: SetWalk, packets: PacketSet, action: balance.CtLb, zone: Zone
 
 
 @effect(learned.CommitLbAffinity)
-def commit_lb_affinity(walk: SetWalk, packets: PacketSet, action: learned.CommitLbAffinity) -> None:
-    """`commit_lb_aff(…);` consumes a client's first packet.
+def commit_lb_affinity(walk: SetWalk, packets: PacketSet, action: learned.CommitLbAffinity) -> list[PacketSet]:
+    """`commit_lb_aff(…);` continues in the next table, whatever follows it.
 
-    The model follows the retransmission, which goes to the same backend.
+    Upstream's flows drop a client's first packet here, but its retransmission goes to the same backend.
     """
     walk.go_on(packets.onward())
+    return []
 
 
 _ORIGINAL_SLOTS = {

@@ -15,8 +15,14 @@ from typing import Any, NamedTuple, TypeAlias
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.engine.reach import connections as ct
 from pyovn.diagnostics.engine.reach.conjuncts import KEPT
-from pyovn.diagnostics.engine.reach.flows import TableId, tables_in
-from pyovn.diagnostics.engine.reach.matches import actions_of, groups_of, match_predicate, readable_predicate
+from pyovn.diagnostics.engine.reach.flows import TableId, lets_pass, tables_in
+from pyovn.diagnostics.engine.reach.matches import (
+    actions_of,
+    groups_of,
+    match_error,
+    match_predicate,
+    readable_predicate,
+)
 from pyovn.diagnostics.engine.reach.packets import PacketSet
 from pyovn.diagnostics.engine.reach.parties import Party
 from pyovn.diagnostics.engine.reach.segments import on_other_segment
@@ -26,7 +32,7 @@ from pyovn.diagnostics.engine.reach.values import HOST, INPORT, OUTPORT, Bits, c
 from pyovn.diagnostics.model.database.memory import remembered
 from pyovn.diagnostics.model.database.ports import Datapath
 from pyovn.diagnostics.model.network.addresses import MULTICAST_BIT, PROTOCOLS
-from pyovn.diagnostics.model.network.hosts import is_linked
+from pyovn.diagnostics.model.network.hosts import is_linked, may_run_upstream
 from pyovn.diagnostics.model.network.ranges import exactly
 from pyovn.diagnostics.model.network.view import ANY_HOST, ReadNetwork
 from pyovn.logical.actions.environment import Action
@@ -34,6 +40,7 @@ from pyovn.logical.lexer import STRING_LITERAL, unquote
 from pyovn.logical.sets import Range, merge
 from pyovn.logical.tables import LONGEST, Pipeline
 from pyovn.logical.templates import expand_templates
+from pyovn.logical.user_rules import DROPS_WITHIN, valid_match
 from pyovn.ovsdb.foreign import Origin
 from pyovn.ovsdb.row import replace as row_with
 from pyovn.packet import slot
@@ -361,14 +368,14 @@ class SetWalk:
 
     def _try_template(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> list[Box]:
         """Like `_try`, for a flow with template variables, which each chassis expands."""
+        within = None if lets_pass(flow.actions) else self.network.tags_of(flow).get(DROPS_WITHIN)
         left: list[Box] = []
         for host, some in cases(packets.fields[HOST], boxes):
             for variables in self.network.template_variables(host, packets.datapath.uuid):
-                filled = row_with(
-                    flow,
-                    match=expand_templates(flow.match, variables),
-                    actions=expand_templates(flow.actions, variables),
-                )
+                match = expand_templates(flow.match, variables)
+                if within and not may_run_upstream(self.network, host):
+                    match = valid_match(match, within, partial(match_error, self.network))
+                filled = row_with(flow, match=match, actions=expand_templates(flow.actions, variables))
                 some = self._try(filled, packets, some, is_filled=True) if some else some
             left += some
         return tidy(left)

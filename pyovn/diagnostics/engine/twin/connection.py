@@ -107,7 +107,7 @@ def _outcomes(site: Site, connection: Connection) -> Iterator[Outcome]:
         site.vary(floods=number < len(connection.requests) // 2)
         outcome = _Attempt(site, connection.behavior, request).run()
         if not outcome.traces[0].received:
-            # A client repeats a lost request. A load balancer with affinity, for example, drops the first one.
+            # A client repeats a lost request. With affinity, for example, upstream's load balancer drops the first one.
             outcome = _Attempt(site, connection.behavior, request).run()
         yield outcome
 

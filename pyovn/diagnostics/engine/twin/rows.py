@@ -14,7 +14,9 @@ from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
 from pyovn.diagnostics.model.database.fetch import Fetch
 from pyovn.diagnostics.model.network.view import PAIRED, datapath_of
+from pyovn.logical.port_security import differs_under_upstream, enforced_by_upstream
 from pyovn.logical.templates import expand_templates
+from pyovn.logical.user_rules import DROPS_WITHIN
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table, replace, schema_of, table_schema, tables_of
 from pyovn.schemas import sb
@@ -98,6 +100,7 @@ def copy_southbound(
             ]
         )
     if any(map(runs_upstream, chassis)):
+        _secure_like_upstream(copy, {row.uuid for row in chassis if runs_upstream(row)})
         _ignore_like_upstream(copy, flows, chassis, variables)
     return _database_of(copy.rows)
 
@@ -151,7 +154,7 @@ def _copy_sets(
     copy: _Copy, flows: list[sb.LogicalFlow], variables: list[sb.ChassisTemplateVar], keys: list[int]
 ) -> None:
     """Copy the address sets and port groups that the flows name."""
-    text = " ".join(flow.match for flow in flows)
+    text = " ".join(f"{flow.match} {flow.tags.get(DROPS_WITHIN, '')}" for flow in flows)
     text += " ".join(expand_templates(text, row.variables) for row in variables)
     copy.take(sb.AddressSet, "name", sorted(set(SET_NAMES.findall(text))))
     groups = sorted(set(PORT_GROUP_NAMES.findall(text)))
@@ -185,6 +188,14 @@ def _ignore_like_upstream(
             columns = {name: getattr(flow, name) for name in flow.__columns__}
             columns |= {"match": match, "logical_datapath": datapath, "logical_dp_group": None}
             copy.keep([sb.LogicalFlow(f"{flow.uuid}-{keys[datapath]}", **columns)])
+
+
+def _secure_like_upstream(copy: _Copy, hosts: set[str]) -> None:
+    """Give the ports on upstream's hosts only the port security that those enforce."""
+    ports = [row for row in copy.rows.values() if isinstance(row, sb.PortBinding) and row.chassis in hosts]
+    for port in ports:
+        if differs_under_upstream(port.port_security):
+            copy.keep([replace(port, port_security=enforced_by_upstream(port.port_security))])
 
 
 def _pin_gateways(copy: _Copy) -> None:

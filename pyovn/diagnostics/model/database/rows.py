@@ -11,7 +11,6 @@ from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Any, TypeAlias, TypeVar
 
-from pyovn import forward
 from pyovn.diagnostics.model.database.fetch import Fetch, elements
 from pyovn.diagnostics.model.database.memory import ResultCache
 from pyovn.ovsdb.row import Table, column_type
@@ -222,10 +221,3 @@ class FetchedRows:
                     values = lookups.drop(old or new)
                 stale += ((lookups, value) for value in values)
         self._memory.forget(stale)
-
-
-forward(
-    __name__,
-    NORTHBOUND="pyovn.diagnostics.model.network.view:NORTHBOUND",
-    SOUTHBOUND="pyovn.diagnostics.model.network.view:SOUTHBOUND",
-)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import cached_property
 from operator import attrgetter
 from typing import Any
 
+from pyovn.catalogue.upstream import runs_upstream
+from pyovn.core.value import replace
 from pyovn.diagnostics.model.database.fetch import Fetch, present
 from pyovn.diagnostics.model.database.memory import ResultCache, RowListCache, remembered
 from pyovn.diagnostics.model.database.ports import HOME, JOINED, Datapath, LogicalPort, named_datapath, port_of
@@ -17,6 +19,7 @@ from pyovn.diagnostics.model.network.outside_model import DEFAULTS, Outside
 from pyovn.diagnostics.model.network.provenance import Provenance
 from pyovn.diagnostics.model.network.releases import unknown_contents
 from pyovn.logical.hosts import parse_bridge_mappings
+from pyovn.logical.port_security import differs_under_upstream, enforced_by_upstream
 from pyovn.ovsdb.row import Table
 from pyovn.packet.address import parse_mac
 from pyovn.schemas import nb, sb
@@ -225,7 +228,14 @@ class ReadNetwork:
     def port(self, name: str) -> LogicalPort | None:
         """Look up a port by name. Returns the same object until the port changes."""
         row = self.southbound.one(sb.PortBinding, "logical_port", name) if name else None
-        return port_of(row, self.addresses(row)) if row else None
+        if row is None:
+            return None
+        port = port_of(row, self.addresses(row))
+        if port.security and differs_under_upstream(port.security):
+            chassis = self.southbound.row(sb.Chassis, port.chassis) if port.chassis else None
+            if chassis and runs_upstream(chassis):
+                return replace(port, security=enforced_by_upstream(port.security))
+        return port
 
     def addresses(self, binding: sb.PortBinding) -> tuple[str, ...]:
         """The address entries of a Port_Binding row.
@@ -367,9 +377,12 @@ class ReadNetwork:
         """Whether a flow belongs to an ACL that matches the protocol and ports of the connection's first packet."""
         if not ("tcp" in flow.match or "udp" in flow.match or "sctp" in flow.match) or not self.translates_acls():
             return False
-        return any(
-            TRANSLATED in row.tags for row in self.southbound.where(sb.LogicalFlow, "_uuid", flow.uuid, columns="tags")
-        )
+        return TRANSLATED in self.tags_of(flow)
+
+    def tags_of(self, flow: sb.LogicalFlow) -> Mapping[str, str]:
+        """The tags of a flow. Few flows need them, so they are not fetched with the other columns."""
+        rows = self.southbound.where(sb.LogicalFlow, "_uuid", flow.uuid, columns="tags")
+        return rows[0].tags if rows else {}
 
     # Chassis and their tunnels
 

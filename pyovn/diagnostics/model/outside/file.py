@@ -50,7 +50,7 @@ class _Mistake(Exception):
 
 def parse_outside(name: str, text: str) -> Outside:
     """Read TOML, or the JSON that `pyovn outside --json` prints. Raises `Unclear` for the first mistake."""
-    text = text.removeprefix("\ufeff").replace("\xa0", " ")
+    text = text.replace("\xa0", " ")
     is_json = text.lstrip().startswith("{")
     try:
         content = json.loads(text) if is_json else tomllib.loads(text)

@@ -8,6 +8,7 @@ from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import command
 from pyovn.core.listing import counted
 from pyovn.diagnostics.model.network.provenance import Copy, Provenance
+from pyovn.diagnostics.tools.doctor.daemons import unanswered_databases
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
 )
@@ -23,6 +24,7 @@ def database_files(node: Node) -> Iterator[Fault]:
 
     if not node.names_southbound:
         raise CannotCheck("name the southbound file with --sb")
+    yield from unanswered_databases(node)
     northbound = node.remote(NORTHBOUND)
     southbound = node.remote(SOUTHBOUND)
     provenance = Provenance(Copy(northbound), Copy(southbound))

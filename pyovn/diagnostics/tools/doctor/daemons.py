@@ -293,7 +293,7 @@ def _wrong_certificate(node: Node) -> Fault | None:
         return None
     try:
         path = node.tls_files("ovn-controller", SWITCH).get("certificate", "")
-        common_name = _common_name(node, path)
+        common_name = node.system.common_name(path)
         if common_name == name:
             return None
         is_refused = _logs_refusal(node, common_name) or (_has_role(node, remotes) and _is_stuck(node))
@@ -306,13 +306,6 @@ def _wrong_certificate(node: Node) -> Fault | None:
     advice = f"with the common name {name}; or restore the system-id, if that has changed"
     fix = chained(command("cp", Blank("NEW_CERTIFICATE"), path), restart("controller", advice=advice))
     return host_fault(problem, f"{path} has the common name `{common_name}`, and RBAC requires the system-id", fix)
-
-
-def _common_name(node: Node, certificate: str) -> str:
-    options = ("-noout", "-subject", "-nameopt", "multiline,utf8,-esc_msb")
-    subject = node.system.run("openssl", "x509", *options, "-in", certificate)
-    match = re.search(r"^\s*commonName\s*= (.*)", subject, re.MULTILINE)
-    return match[1] if match else ""
 
 
 def _logs_refusal(node: Node, client: str) -> bool:
@@ -402,11 +395,15 @@ def _not_applied(node: Node, names: list[str], comparison: str, fix: Fix) -> Fau
     return symptom(problem, f"its Chassis_Private.nb_cfg is {comparison}", fix.but(host=node.machines(hosts)))
 
 
-def central_daemons(node: Node) -> Iterator[Fault]:
-    """Check both databases and `ovn-northd`."""
+def unanswered_databases(node: Node) -> Iterator[Fault]:
     for database, short in ((NORTHBOUND, "nb"), (SOUTHBOUND, "sb")):
         if error := error_of(partial(node.counter, database, "nb_cfg")):
             yield unanswered(f"the database {database} does not answer", error, restart(f"{short}_ovsdb"))
+
+
+def central_daemons(node: Node) -> Iterator[Fault]:
+    """Check both databases and `ovn-northd`."""
+    yield from unanswered_databases(node)
     counter = partial(node.counter, NORTHBOUND)
     if node.expects_northd and (finding := local_northd(node)):
         yield finding

@@ -1,4 +1,4 @@
-"""Checks of the datapath: full conntrack zones, and packets that the slow path loses."""
+"""Checks of the datapath: full conntrack zones, packets that the slow path loses, and ports without the guard."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import Blank, Fix, command, nbctl
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.model.network.view import datapath_of
 from pyovn.diagnostics.model.network.words import set_port
 from pyovn.diagnostics.tools.doctor.findings import (
@@ -107,6 +108,31 @@ def _full_zone(node: Node, datapath: str, zone: Zone) -> Fault:
     advice = f"or, if the database has limits: {stored}"
     fix = command("ovs-appctl", "dpctl/ct-set-limits", f"zone={number},limit={2 * limit}", advice=advice)
     return host_fault(problem, evidence, fix)
+
+
+def unguarded_ports(node: Node) -> dict[str, str]:
+    """The reason for each port of the kernel module that lacks the guard, by name. Upstream's switch lists none."""
+    lines = (line.partition(": ") for line in node.reply("ovs-vswitchd", "dpif/show-unguarded").splitlines())
+    return {name: reason for name, _, reason in lines}
+
+
+def offload_guard(node: Node) -> Iterator[Fault]:
+    """Check that each port of the kernel module has the guard, without which a guest's offloads can pass ACLs."""
+    # Raise `CannotCheck` if ovs-vswitchd does not answer.
+    _ = node.switch_version
+    by_reason: dict[str, list[str]] = {}
+    for name, reason in unguarded_ports(node).items():
+        by_reason.setdefault(reason, []).append(name)
+    for reason, names in by_reason.items():
+        problem = f"a guest on {some_of(names)} can pass ACLs and port security with crafted offloads"
+        if "tc filter" in reason:
+            fix = command(
+                "tc", "filter", "show", "dev", names[0], "ingress", advice="give that filter another priority"
+            )
+        else:
+            advice = "the log has the details; the guard needs Linux 6.1 or later, and CAP_SYS_ADMIN"
+            fix = command("ovs-appctl", "dpif/show-unguarded", advice=advice)
+        yield host_fault(problem, reason, fix)
 
 
 def slow_path(node: Node) -> Iterator[Fault]:

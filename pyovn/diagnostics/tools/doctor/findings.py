@@ -23,6 +23,8 @@ def require_access(error: CannotCheck | None, evidence: str) -> None:
 def unanswered(sentence: str, error: CannotCheck, fix: Fix) -> Fault:
     """The fault of a daemon whose request has failed."""
     require_access(error, str(error))
+    if "must be configured to use SSL" in str(error):
+        raise CannotCheck(f"{error}; give pyovn doctor the TLS files with -p, -c and -C")
     return host_fault(sentence, str(error), fix)
 
 

@@ -21,12 +21,12 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from pyovn.catalogue.fix import Guess
 from pyovn.catalogue.hosts import Host, as_machines, hosts_of
 from pyovn.core.listing import some_of
-from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
+from pyovn.core.paths import default_nb_db, default_sb_db, is_file, ovs_paths, paths_of
 from pyovn.diagnostics.model.database.fetch import Fetch, typed
 from pyovn.diagnostics.model.database.rows import FetchedRows
 from pyovn.diagnostics.model.database.sessions import Sessions
@@ -89,8 +89,24 @@ def _time_of(line: str) -> float:
         return 0
 
 
+class Access(NamedTuple):
+    """The ways to the databases, beyond the options of a command line."""
+
+    tls: Mapping[str, str] = {}
+    """The user's usual TLS files, and further settings such as `ssl-protocols`."""
+    files: Mapping[tuple[str, str], Fetch] = {}
+    """The readers of the databases that are files, by the file's name and the database's."""
+
+
+ONLY_SERVERS = Access()
+
+
 def local_node(
-    system: System, env: Mapping[str, str], options: Mapping[str, str], prepare: Callable[[Node], None] | None = None
+    system: System,
+    env: Mapping[str, str],
+    options: Mapping[str, str],
+    access: Access = ONLY_SERVERS,
+    prepare: Callable[[Node], None] | None = None,
 ) -> Node:
     """This machine.
 
@@ -102,17 +118,20 @@ def local_node(
         for name, value in env.items()
         if name not in ("OVN_NB_DB", "OVN_SB_DB") or value.startswith("unix:")
     }
-    node = Node(system, local, options)
+    node = Node(system, local, options, access)
     if prepare:
         prepare(node)
-    return node if local == env or node.has_northbound_server else Node(system, env, options)
+    return node if local == env or node.has_northbound_server else Node(system, env, options, access)
 
 
 class Node:
     """A host, a central node, or both. `options` may name the databases (`nb`, `sb`), TLS files and a `prefix`."""
 
-    def __init__(self, system: System, env: Mapping[str, str], options: Mapping[str, str]) -> None:
+    def __init__(
+        self, system: System, env: Mapping[str, str], options: Mapping[str, str], access: Access = ONLY_SERVERS
+    ) -> None:
         self.system = system
+        self._access = access
         self._env = env
         self._options = options
         self.remotes = {
@@ -126,7 +145,7 @@ class Node:
         self._database_directory = paths_of("ovn-", env).dbdir
         self.prefix = options.get("prefix", "")
         """The place of the upstream installation, if the user has named it."""
-        self._connections: dict[tuple[str, str], Fetch | CannotCheck] = {}
+        self._connections: dict[tuple[str, str], Fetch | CannotCheck] = dict(access.files)
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
         self._outputs: dict[tuple[str, ...], str | CannotCheck] = {}
         self._rows = FetchedRows(self.fetch, {})
@@ -138,7 +157,7 @@ class Node:
 
     def afresh(self) -> Node:
         """The same machine, with the same connections and an empty cache."""
-        node = Node(self.system, self._env, self._options)
+        node = Node(self.system, self._env, self._options, self._access)
         node._connections = self._connections
         return node
 
@@ -267,7 +286,7 @@ class Node:
     def reads_northbound_file(self) -> bool:
         """Whether `--nb` names a copy of the database, which shows nothing about the daemons."""
         given = self._options.get("nb", "")
-        return bool(given) and not given.startswith(("unix:", "tcp:", "ssl:"))
+        return bool(given) and is_file(given)
 
     @property
     def names_southbound(self) -> bool:
@@ -474,9 +493,8 @@ class Node:
         remote = remote or self.remote(database)
         if (key := (remote, database)) not in self._connections:
             try:
-                self._connections[key] = typed(
-                    self.system.database(database, remote, self.client_tls_files() if "ssl:" in remote else {})
-                )
+                tls = {**self._access.tls, **self.client_tls_files(database)} if "ssl:" in remote else {}
+                self._connections[key] = typed(self.system.database(database, remote, tls))
             except CannotCheck as error:
                 self._connections[key] = error
         if isinstance(fetch := self._connections[key], CannotCheck):
@@ -502,10 +520,18 @@ class Node:
             self._sequence_numbers[database] = self.counter(database, column), self.system.now()
         return self._sequence_numbers[database]
 
-    def client_tls_files(self) -> dict[str, str]:
-        """The TLS files for connections to the databases: those of the options, or else those of `ovn-controller`."""
+    def client_tls_files(self, database: str = SOUTHBOUND) -> dict[str, str]:
+        """The TLS files for a database: those of the options, the user's usual ones, or those of `ovn-controller`.
+
+        For its own server, those of `ovn-controller` come before the usual ones, which would hide their faults.
+        """
         given = {name: self._options[name] for name in TLS_OPTIONS if name in self._options}
-        return self.tls_files("ovn-controller", SWITCH) | given if len(given) < len(TLS_OPTIONS) else given
+        usual = {name: self._access.tls[name] for name in TLS_OPTIONS if name in self._access.tls}
+        if database != SOUTHBOUND or self.names_southbound:
+            given = usual | given
+        if len(given) == len(TLS_OPTIONS):
+            return given
+        return usual | self.tls_files("ovn-controller", SWITCH) | given
 
     def tls_files(self, daemon: str, database: str) -> dict[str, str]:
         """The TLS files in a database's table SSL, and those on a daemon's command line, which take precedence."""

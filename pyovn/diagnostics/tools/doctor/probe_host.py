@@ -324,7 +324,7 @@ class NodeProbeHost:
     def sending_fault(self, tunnel: Tunnel, *, has_left: bool, may_send: bool = True) -> Fault | None:
         node = self._node
         interface = self._interface(tunnel)
-        # Some of eBPF's packets bypass the firewall, so a chain is not blamed for packets that have passed it.
+        # On eBPF, packets pass a new rule for a few seconds, so a chain is not blamed for those that have left.
         directions = (False,) if has_left else (True, False)
         for is_outgoing in directions:
             if fault := tunnel_faults.firewall_fault(node, interface, self.name, is_outgoing=is_outgoing):

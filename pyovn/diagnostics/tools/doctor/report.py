@@ -114,6 +114,7 @@ CHECKS = {
     "port bindings": Check(ports.bindings, Role.HOST, needs_flows=True, sees_changes=True),
     "conntrack": Check(datapath.conntrack, Role.HOST, in_why=[InWhy(reaches_subports=False)]),
     "slow path": Check(datapath.slow_path, Role.HOST),
+    "offload guard": Check(datapath.offload_guard, Role.HOST),
     "IPsec": Check(optional.ipsec, Role.IPSEC_HOST),
     "ovn-ic": Check(optional.interconnection, Role.INTERCONNECTION),
     "MAC bindings": Check(

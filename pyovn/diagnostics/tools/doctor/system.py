@@ -40,10 +40,6 @@ class UnusableTlsFiles(CannotCheck):
     """A key or certificate is missing, damaged or mismatched."""
 
 
-class UnreadableFile(CannotCheck):
-    """The copy of a database is missing or damaged. That says nothing about its server."""
-
-
 class OutOfTime(Exception):
     """The time limit for all calls together has passed.
 
@@ -111,6 +107,9 @@ class System(Protocol):
 
     def certificate_end(self, path: str) -> int:
         """The Unix time at which the first certificate of a PEM file expires."""
+
+    def common_name(self, path: str) -> str:
+        """The common name of the first certificate of a PEM file."""
 
     def capture(self, devices: Collection[Watched], patterns: Collection[Pattern]) -> Capture:
         """Start to capture the frames that have any of the patterns, in both directions."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
-from pyovn import forward
 from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.tools.picture.picture import Picture
 from pyovn.diagnostics.tools.web.prometheus import (
@@ -72,12 +71,3 @@ def _problems(problems: Sequence[Fault]) -> Metric:
         samples = [({"table": "", "kind": ""}, 0)]
     text = "Invalid rows, and rows that have no effect yet; pyovn problems lists them."
     return Metric("ovn_problems", "gauge", text, samples)
-
-
-forward(
-    __name__,
-    CONTENT_TYPE="pyovn.diagnostics.tools.web.prometheus:CONTENT_TYPE",
-    Labels="pyovn.diagnostics.tools.web.prometheus:Labels",
-    Samples="pyovn.diagnostics.tools.web.prometheus:Samples",
-    TRAFFIC="pyovn.diagnostics.tools.web.prometheus:TRAFFIC",
-)

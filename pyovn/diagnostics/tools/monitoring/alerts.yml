@@ -182,7 +182,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Tunnels of {{ $labels.instance }} may be unencrypted or blocked. Run ovs-appctl -t ovs-monitor-ipsec tunnels/problems there."
+          summary: "Tunnels of {{ $labels.instance }} cannot be encrypted. Run ovs-appctl -t ovs-monitor-ipsec tunnels/problems there."
 
       # A start has a few long iterations.
       - alert: OvnLongLoopIterations
@@ -197,6 +197,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The slow path of {{ $labels.instance }} is overloaded and loses packets."
+
+      - alert: OvnPortsUnguarded
+        expr: ovs_datapath_unguarded_ports > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Guests on {{ $value }} ports of {{ $labels.instance }} can pass ACLs with crafted offloads; run pyovn doctor there."
 
       - alert: OvnConntrackTableNearlyFull
         expr: ovs_conntrack_connections / ovs_conntrack_limit > 0.7

@@ -12,7 +12,7 @@ from functools import partial
 
 from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, IPSEC_PROBLEMS, LEFT_OUT, UNUSABLE_FLOWS
 from pyovn.diagnostics.tools.doctor.daemons import free_bytes
-from pyovn.diagnostics.tools.doctor.datapath import connection_table, limited_zones
+from pyovn.diagnostics.tools.doctor.datapath import connection_table, limited_zones, unguarded_ports
 from pyovn.diagnostics.tools.doctor.listeners import relay_listeners
 from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, RELAY, ROOTS, SOUTHBOUND, SWITCH, Node
 from pyovn.diagnostics.tools.doctor.physical import down_underlay, has_live_uplink, mapped_bridges
@@ -291,10 +291,16 @@ def uplinks(node: Node) -> Iterator[Metric]:
 
 
 def datapath(node: Node) -> Iterator[Metric]:
-    """Each datapath's hit, missed and lost packets, and its number of megaflows."""
+    """Each datapath's hit, missed and lost packets, its number of megaflows, and the ports without a guard."""
     found = _DATAPATH.findall(node.system.ask("ovs-vswitchd", "dpctl/show"))
     for at, (name, kind, text) in enumerate(_OF_A_DATAPATH, 1):
         yield Metric(name, kind, text, [({"datapath": each[0]}, int(each[at])) for each in found])
+    yield Metric(
+        "ovs_datapath_unguarded_ports",
+        "gauge",
+        "Ports of the kernel module on which pyovn's switch lacks its guard against crafted offloads.",
+        [({}, len(unguarded_ports(node)))],
+    )
 
 
 def _datapaths(node: Node) -> list[str]:

@@ -3,6 +3,6 @@ row that caused them.
 
 While the command runs, the megaflows of ovs-vswitchd sample such packets, each with the cookies of the last OpenFlow
 flows on its path (`vswitch/xlate/sampling.py`). ovn-controller has the southbound rows behind these cookies, and
-describes the samples: begin with `describe.py`. The command (`cli/observe.py`) passes samples from ovs-vswitchd to
+describes the samples: begin with `describe.py`. The command (`commands/observe.py`) passes samples from ovs-vswitchd to
 ovn-controller, and filters and prints them. Samples are rate-limited by port, and the suppressed ones are counted.
 """

@@ -104,7 +104,7 @@ def parse_expectations(name: str, text: str) -> list[Expectation]:
     Raises `Unclear` for the first invalid one.
     """
     expectations = []
-    for number, line in enumerate(re.split("\r\n?|\n", text.removeprefix("\ufeff").replace("\xa0", " ")), 1):
+    for number, line in enumerate(text.replace("\xa0", " ").split("\n"), 1):
         try:
             words = shlex.split(_COMMENT.sub(r"\1", line))
             if words:

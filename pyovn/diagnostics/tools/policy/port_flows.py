@@ -16,7 +16,7 @@ from pyovn.northd.allotments import Fed
 from pyovn.northd.contents import flows_of_ports
 from pyovn.northd.flow import Flow
 from pyovn.northd.northd import Northd
-from pyovn.northd.southbound.flow_table import Identity, identity_of
+from pyovn.northd.southbound.flow_table import Identity, identity_of, tags_column
 from pyovn.northd.southbound.reconcile import uuid_of_text
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.data.plain import plain
@@ -178,9 +178,6 @@ class PortFlows:
 
 
 def _row(uuid: str, datapath: str, flow: Flow) -> sb.LogicalFlow:
-    tags = {"acl_ct_translation": "true"} if flow.tracked else {}
-    if flow.port:
-        tags["in_out_port"] = flow.port
     ids = {str(FlowIds.source): flow.source, str(FlowIds.stage_name): flow.stage.stage_name}
     if flow.hint:
         ids[str(FlowIds.stage_hint)] = flow.hint[:8]
@@ -193,7 +190,7 @@ def _row(uuid: str, datapath: str, flow: Flow) -> sb.LogicalFlow:
         "priority": flow.priority,
         "match": flow.match,
         "actions": flow.actions,
-        "tags": tags,
+        "tags": tags_column(flow.port, flow.tags),
         "external_ids": ids,
     }
     return sb.LogicalFlow(uuid, **columns, controller_meter=flow.meter, flow_desc=flow.desc)

@@ -14,8 +14,10 @@ from pyovn.diagnostics.model.database.fetch import Fetch
 from pyovn.diagnostics.model.endpoints.lookup import plain_address
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.tools.policy.dependencies import PORT, Dependency
+from pyovn.logical.port_security import differs_under_upstream
+from pyovn.logical.user_rules import DROPS_WITHIN, ORIGINAL_MATCH, original_match
 from pyovn.ovsdb.change import Change
-from pyovn.ovsdb.row import Table
+from pyovn.ovsdb.row import Table, replace
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import FlowIds
 
@@ -30,7 +32,9 @@ def own_flows(flows: Iterable[sb.LogicalFlow], acls: Iterable[nb.ACL]) -> set[st
     `Difference.FUNCTION_GROUP`.
     """
     ignored = _ignored_hints(acls)
-    return {flow.uuid for flow in flows if _is_own(flow, ignored)}
+    own = [flow for flow in flows if _is_own(flow, ignored) or ORIGINAL_MATCH in flow.tags]
+    # Every switch has the flow against forged health checks, which no honest machine meets.
+    return {flow.uuid for flow in own if _place(flow) not in Difference.FORGED_HEALTH_CHECK.own_flows}
 
 
 def without_own_flows(southbound: Fetch, acls: Iterable[nb.ACL]) -> Fetch:
@@ -41,29 +45,52 @@ def without_own_flows(southbound: Fetch, acls: Iterable[nb.ACL]) -> Fetch:
         results = southbound(table, conditions, columns)
         if table is not sb.LogicalFlow:
             return results
-        return [[row for row in rows if not _is_own(cast("sb.LogicalFlow", row), ignored)] for rows in results]
+        flows = cast("list[list[sb.LogicalFlow]]", results)
+        kept = [[_as_written(flow) for flow in some if not _is_own(flow, ignored)] for some in flows]
+        return cast("list[list[T]]", kept)
 
     return fetch
+
+
+def _as_written(flow: sb.LogicalFlow) -> sb.LogicalFlow:
+    """A flow without the changes by which pyovn's ovn-northd makes a faulty rule fail closed."""
+    if ORIGINAL_MATCH not in flow.tags and DROPS_WITHIN not in flow.tags:
+        return flow
+    tags = {key: value for key, value in flow.tags.items() if key not in (ORIGINAL_MATCH, DROPS_WITHIN)}
+    return replace(flow, match=original_match(flow.match, flow.tags), tags=tags)
 
 
 def _ignored_hints(acls: Iterable[nb.ACL]) -> set[str]:
     return {acl.uuid[:8] for acl in acls if acl.network_function_group and acl.action in ("drop", "reject")}
 
 
+def _place(flow: sb.LogicalFlow) -> tuple[str, int]:
+    return FlowIds.stage_name(flow.external_ids), flow.priority
+
+
 def _is_own(flow: sb.LogicalFlow, ignored_hints: set[str]) -> bool:
-    if flow.priority in _PRIORITIES and (FlowIds.stage_name(flow.external_ids), flow.priority) in OWN_FLOWS:
+    if flow.priority in _PRIORITIES and _place(flow) in OWN_FLOWS:
         return True
     return bool(ignored_hints) and FlowIds.stage_hint(flow.external_ids) in ignored_hints
 
 
 def misread(before: ReadNetwork, after: ReadNetwork, changes: Sequence[Change]) -> Iterator[Dependency]:
     """The new configuration for which upstream's ovn-northd makes other flows, rather than only fewer."""
-    for old, new in ((each.old, each.new) for each in changes if isinstance(each.new, nb.LogicalSwitchPort)):
-        if "," in "".join(set(new.addresses) - set(getattr(old, "addresses", ()))):
-            yield Dependency(PORT, new.name, "addresses", Difference.COMMA.sentence, (new.name,))
+    for change in changes:
+        if isinstance(change.new, nb.LogicalSwitchPort):
+            yield from _misread_port(change.old, change.new)
     for name, address, ports in sorted(set(_vips_on_snat(after)) - set(_vips_on_snat(before))):
         sentence = f"{Difference.VIP_ON_SNAT.sentence}, as {address} is"
         yield Dependency("Logical_Router", name, "load_balancer", sentence, ports)
+
+
+def _misread_port(old: Table | None, new: nb.LogicalSwitchPort) -> Iterator[Dependency]:
+    before = old if isinstance(old, nb.LogicalSwitchPort) else nb.LogicalSwitchPort()
+    added = set(new.addresses) - set(before.addresses)
+    if any("," in entry for entry in added):
+        yield Dependency(PORT, new.name, "addresses", Difference.COMMA.sentence, (new.name,))
+    if before.port_security != new.port_security and differs_under_upstream(new.port_security):
+        yield Dependency(PORT, new.name, "port_security", Difference.INVALID_ENTRY.sentence, (new.name,))
 
 
 def _vips_on_snat(network: ReadNetwork) -> Iterator[tuple[str, str, tuple[str, ...]]]:

@@ -19,6 +19,7 @@ from typing import NamedTuple
 from pyovn.diagnostics.model.clouds import known
 from pyovn.diagnostics.tools.traffic.rows import ACL_STAGES, Rows, grouped, hint_of, stage_of
 from pyovn.diagnostics.tools.traffic.series import Acl, Count, Kind, Labels, Series, subject_of
+from pyovn.logical.user_rules import original_match
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import ACLOptions
 
@@ -58,8 +59,9 @@ def _is_of_acl(row: sb.LogicalFlow) -> bool:
 
 
 def _rule_of_flow(row: sb.LogicalFlow) -> _Rule:
-    parts = _MATCH.fullmatch(row.match)
-    tier, _, match = parts.groups("") if parts else ("", "", row.match)
+    written = original_match(row.match, row.tags)
+    parts = _MATCH.fullmatch(written)
+    tier, _, match = parts.groups("") if parts else ("", "", written)
     verdict = _VERDICT.search(row.actions)
     action = _ACTIONS[verdict[1]] if verdict else "pass"
     return _Rule(stage_of(row), int(tier or 0), row.priority - _PRIORITIES.start, match, action)

@@ -17,11 +17,11 @@ from pyovn.diagnostics.tools.traffic.ports import METADATA
 from pyovn.diagnostics.tools.traffic.series import Amount, Count, Kind, Series, Vip, subject_of
 from pyovn.logical.tables import Table
 from pyovn.openflow.action import Actions, Ct, Group, Nat
+from pyovn.openflow.large_groups import safe_description_requests
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import (
     FlowStats,
     FlowStatsRequest,
-    GroupDescRequest,
     GroupStats,
     GroupStatsRequest,
     Message,
@@ -138,10 +138,11 @@ def _vips_of(sample: Sample) -> list[Vip]:
 
 def _buckets(switch: Switch, vips_by_group: dict[int, set[Vip]], elapsed_s: Callable[[], float]) -> Iterator[Sample]:
     """The samples of the backends, and of the buckets for other purposes, from which a backend might inherit."""
-    description_parts, statistics_parts = switch.ask([GroupDescRequest(), GroupStatsRequest()])
-    reading_s = elapsed_s()
-    buckets = {group.group_id: group.buckets for part in description_parts for group in part.groups}
+    (statistics_parts,) = switch.ask([GroupStatsRequest()])
     statistics = [group for part in statistics_parts for group in part.groups]
+    descriptions = switch.ask(safe_description_requests(statistics))
+    reading_s = elapsed_s()
+    buckets = {group.group_id: group.buckets for parts in descriptions for part in parts for group in part.groups}
     for group in statistics:
         # The number of a group that is newer than the reading may have meant another group when the flows were read.
         if _age_of(group) < reading_s:

@@ -32,7 +32,7 @@ SOUTHBOUND_ROWS: dict[type[Table], Interest] = {
     sb.PortBinding: Interest(_columns("logical_port type datapath tunnel_key mac options external_ids")),
     sb.LoadBalancer: Interest(_columns("name vips protocol ls_datapath_group lr_datapath_group external_ids")),
     sb.LogicalFlow: Interest(
-        _columns("logical_datapath logical_dp_group priority match actions external_ids"),
+        _columns("logical_datapath logical_dp_group priority match actions tags external_ids"),
         tuple(Condition("external_ids", "includes", {str(FlowIds.stage_name): stage}) for stage in _STAGES),
     ),
 }

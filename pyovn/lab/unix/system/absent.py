@@ -24,7 +24,7 @@ REASONS = {
     "network devices are set up with `ip` here": "nmcli nmtui netplan ifup ifdown networkctl vconfig tunctl",
     "packets are shown by `tcpdump` here": "tshark wireshark scapy",
     "connections are shown by `ovs-dpctl dump-conntrack` here": "conntrack",
-    "it needs openssl; in the lab, `ssl:` connects without certificates": "ovs-pki openssl",
+    "in the lab, `ssl:` connects without certificates": "ovs-pki openssl",
     "it needs strongSwan; the lab's tunnels are not encrypted": "ovs-monitor-ipsec",
     "the lab's files have no links; use `cp`": "ln",
     NO_PROCESSES: (

@@ -22,7 +22,7 @@ from pyovn.runtime.linux.bpf_loader import Maps
 from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.vswitch.datapath.ebpf.compiled_programs import compiled
 from pyovn.vswitch.datapath.ebpf.fragments import KernelFragments
-from pyovn.vswitch.datapath.ebpf.program import programs, upkeep
+from pyovn.vswitch.datapath.ebpf.program import injection, programs, upkeep
 from pyovn.vswitch.datapath.ebpf.program.actions import ACTIONS
 from pyovn.vswitch.datapath.ebpf.program.connections import (
     CONNECTION_INDEX,
@@ -55,7 +55,7 @@ LAYOUT = 7
 Increment it when the layout or meaning of any map changes, unless zeros are valid for a new map or field. A change to
 `Connection` also needs a conversion in `leftovers`.
 """
-PROGRAMS = (programs.receive, upkeep.upkeep)
+PROGRAMS = (programs.receive, upkeep.upkeep, injection.inject)
 RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
 """The version of the running kernel."""
 _UPCALL_QUEUE_LENGTH = 32767
@@ -82,6 +82,16 @@ def _flow_lengths(sizes: TableSizes) -> dict[Map[Any], int]:
     }
 
 
+def require_supported_machine() -> None:
+    """Raise `NetdevError` if the programs would load on this machine, but not work."""
+    if platform.machine() not in ("x86_64", "aarch64"):
+        raise NetdevError(f"the memory ordering of {platform.machine()} is not supported")
+    if "PREEMPT_RT" in platform.version() and RELEASE >= [6, 12]:
+        # Refuse such kernels, because two packets could use the program's per-CPU memory at once
+        # (CONFIG_PREEMPT_RT_NEEDS_BH_LOCK).
+        raise NetdevError("real-time kernels are not supported, because they can preempt the eBPF program")
+
+
 class Kernel:
     """The loaded eBPF programs and their maps. Raises `OSError` or `NetdevError` if the kernel rejects the programs."""
 
@@ -90,21 +100,18 @@ class Kernel:
 
         Existing maps are reused, unless their table of connections is too small.
         """
-        if platform.machine() not in ("x86_64", "aarch64"):
-            raise NetdevError(f"the memory ordering of {platform.machine()} is not supported")
-        if "PREEMPT_RT" in platform.version() and RELEASE >= [6, 12]:
-            # Refuse such kernels, because two packets could use the program's per-CPU memory at once
-            # (CONFIG_PREEMPT_RT_NEEDS_BH_LOCK).
-            raise NetdevError("real-time kernels are not supported, because they can preempt the eBPF program")
+        require_supported_machine()
         with ExitStack() as opened:
             self.upcall_tap = open_tap(UPCALL_TAP_NAME)
             opened.callback(lambda: self.upcall_tap.close())
             self.maps = opened.enter_context(closing(self._inherit(connection_slots, flow_slots)))
-            image, upkeep_image = (compiled(each, rundir) for each in PROGRAMS)
+            image, upkeep_image, injection_image = (compiled(each, rundir) for each in PROGRAMS)
             self.program = self._load(image)
             opened.callback(lambda: os.close(self.program))
             self.upkeep = self.maps.load(upkeep_image)
             opened.callback(os.close, self.upkeep)
+            self.injection = self.maps.load(injection_image)
+            opened.callback(os.close, self.injection)
             self._image = replace(image, places=[])
             self.settings, self.ports, self.devices = (
                 self.maps.array(SETTINGS)[0],
@@ -175,8 +182,9 @@ class Kernel:
         netdev.set_queue_length(UPCALL_TAP_NAME, _UPCALL_QUEUE_LENGTH)
         netdev.set_up(UPCALL_TAP_NAME)
         self.settings.upcall_tap = netdev.must_read_link(UPCALL_TAP_NAME).ifindex
-        self.attach(self.settings.upcall_tap, Role(UPCALL_TAP))
+        # The egress comes first, because before Linux 6.6 its qdisc serves both directions.
         ingress_programs.attach(self.program, self.settings.upcall_tap, bpf.EGRESS)
+        self.attach(self.settings.upcall_tap, Role(UPCALL_TAP))
         self.upcall_tap.persist(True)
 
     def renew_upcall_tap(self) -> None:

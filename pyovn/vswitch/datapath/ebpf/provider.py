@@ -196,6 +196,10 @@ class EbpfProvider:
     async def link(self, name: str) -> LinkState | None:
         return await self._ports.link(name)
 
+    async def end_short_cuts(self) -> None:
+        """Send the tunnels that a new IPsec policy covers through the host's IP stack."""
+        await self._tunnels.underlay.follow_host()
+
     async def open_tunnels(self) -> None:
         await self._tunnels.ports.open_existing()
 
@@ -206,6 +210,7 @@ class EbpfProvider:
         self._takeover.configured()
         await self._ports.release_stale_ports(set(self._tunnels.ports.users))
         await in_worker(self._kernel.attach_underlay)
+        await self._tunnels.underlay.probe_inherited()
         await in_worker(self._leftovers.remove, but=self._kernel.program)
 
     def turn(self, now: float) -> None:

@@ -20,7 +20,7 @@ from pyovn.runtime.linux import netdev
 from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.runtime.linux.udp import UdpError, open_udp
 from pyovn.vswitch.datapath.actions import TunnelOutput
-from pyovn.vswitch.datapath.ebpf import keys
+from pyovn.vswitch.datapath.ebpf import firewall_probes, keys
 from pyovn.vswitch.datapath.ebpf.actions import path_key
 from pyovn.vswitch.datapath.ebpf.kernel import Kernel
 from pyovn.vswitch.datapath.ebpf.program.encap import Peer
@@ -121,7 +121,9 @@ class Tunnels:
                     log.warning("%s was deleted or set down, and has been recreated", name)
 
     def _serve(self, datagram: Datagram, now: float) -> None:
-        if (peer := self._receive(datagram)) is not None and datagram.port and not self._encrypted:
+        if datagram.payload == firewall_probes.PAYLOAD:
+            self.underlay.probe_arrived(datagram)
+        elif (peer := self._receive(datagram)) is not None and datagram.port and not self._encrypted:
             self.underlay.enter_peer(datagram, peer)
 
     def _receive(self, datagram: Datagram) -> Peer | None:
@@ -150,7 +152,8 @@ class Tunnels:
         counted = (action.port.tx_packets, action.port.tx_bytes)
         datagrams = encap.datagrams(action, frames, now)
         port.tx_packets, port.tx_bytes = counted
-        for unsent in self._sockets.send(datagrams)[:1]:
+        refused = self._sockets.send(datagrams)
+        for unsent in refused[:1]:
             port.tx_packets, port.tx_bytes, port.tx_dropped = (
                 port.tx_packets - 1,
                 port.tx_bytes - len(frames[0]),
@@ -162,7 +165,8 @@ class Tunnels:
                 self._receive(
                     Datagram(action.remote, unsent.local, action.family, first.port, header + error, ttl=first.ttl)
                 )
-        if (ends := path_key(action)) is not None:
+        # Only datagrams that were sent show that the firewall admits the path.
+        if not refused and (ends := path_key(action)) is not None:
             self.underlay.enter_path(ends)
 
     def close(self, *, is_final: bool) -> None:

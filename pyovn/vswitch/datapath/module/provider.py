@@ -20,6 +20,8 @@ from pyovn.vswitch.datapath.module.datapath import ModuleDatapath
 from pyovn.vswitch.datapath.module.encoding import u32
 from pyovn.vswitch.datapath.module.families import U32, Families, datapath_of, number_in, parsed
 from pyovn.vswitch.datapath.module.features import best_hash_algorithm, check_actions
+from pyovn.vswitch.datapath.module.finisher import remove_guard
+from pyovn.vswitch.datapath.module.guard import Guard
 from pyovn.vswitch.datapath.module.uapi import Cmd, Dp, Vport
 from pyovn.vswitch.datapath.module.upcalls import UpcallSocket
 from pyovn.vswitch.effects import Effect
@@ -72,12 +74,13 @@ def _name_in(vport: dict[int, bytes]) -> str:
 
 
 def delete_datapath(families: Families) -> None:
-    """Delete the datapath with its flows, internal ports and tunnel devices."""
+    """Delete the datapath with its flows, internal ports, tunnel devices and guard."""
     for name in existing_ports(families):
         if name.startswith(_TUNNEL_DEVICES):
             vports.delete_device(name)
     with suppress(OSError):
         families.request(families.datapath, Cmd.DEL, _NAMED)
+    remove_guard()
 
 
 class ModuleProvider:
@@ -113,6 +116,7 @@ class ModuleProvider:
         # mode too, so that upcalls still arrive until `_check` switches back.
         self._dispatch(_BY_CPU + u32(Dp.PER_CPU_PIDS, self.datapath.spare_pid))
         self._dispatch(_BY_PORT)
+        self.guard = Guard(context)
         self._taps: set[str] = set()
         self._links: dict[str, LinkState] = {}
         inherited = self.datapath.inherited_flows if self.datapath.table.inherited else None
@@ -153,7 +157,10 @@ class ModuleProvider:
         except OSError:
             upcalls.close()
             raise
-        return vports.Port(name, number, ifindex, is_internal, upcalls)
+        # A new vport does not forward yet, because it has no flows, and nothing reads its upcalls.
+        if not is_internal:
+            self.guard.add(name, ifindex)
+        return vports.Port(name, number, ifindex, is_internal, upcalls, awaits_guard=is_internal)
 
     def _numbers_in_use(self) -> set[int]:
         return {port.number for port in self.datapath.ports.values()}
@@ -167,6 +174,7 @@ class ModuleProvider:
             self.datapath.release(name)
             if delete or not port.is_internal:
                 await in_worker(vports.detach, self._families, port.number)
+            await in_worker(self.guard.remove, name)
         if delete and name in self._taps:
             self._taps.remove(name)
             await in_worker(vports.delete_device, name)
@@ -195,6 +203,9 @@ class ModuleProvider:
         return None if port is None else await in_worker(self._read_link, name, port)
 
     def _read_link(self, name: str, port: vports.Port) -> LinkState | None:
+        if port.is_internal:
+            # The kernel announces a move to another namespace before it has finished it.
+            netdev.wait_for_rtnl()
         attrs = None
         with netdev.unless_missing():
             attrs = parsed(self._families.request(self._families.vport, Cmd.GET, u32(Vport.PORT_NO, port.number)))
@@ -206,7 +217,12 @@ class ModuleProvider:
             )
             return state if state is not None and state.ifindex == port.ifindex else None
         index = number_in(attrs[Vport.IFINDEX])
-        if Vport.NETNSID not in attrs and (state := netdev.read_link(_name_in(attrs))) is not None:
+        if Vport.NETNSID in attrs:
+            self.guard.add_moved(name, attrs[Vport.NETNSID], index)
+            port.awaits_guard = False
+        elif (state := netdev.read_link(_name_in(attrs))) is not None:
+            self.guard.remove(name)
+            port.awaits_guard = not state.up
             self._links[name] = state
             return state
         old = self._links.get(name)
@@ -219,6 +235,7 @@ class ModuleProvider:
     async def release_stale_ports(self) -> None:
         self._takeover.configured()
         await in_worker(self._delete_stale_vports)
+        await in_worker(self.guard.release_moved_devices)
 
     def _delete_stale_vports(self) -> None:
         wanted = {0, *self._numbers_in_use()}
@@ -227,6 +244,7 @@ class ModuleProvider:
             name = _name_in(found)
             if number not in wanted:
                 vports.detach(self._families, number)
+                self.guard.release(number_in(found[Vport.IFINDEX]))
                 if name.startswith(_TUNNEL_DEVICES):
                     vports.delete_device(name)
                 warn_of_offloaded_flows(name)
@@ -264,6 +282,7 @@ class ModuleProvider:
     def close(self, *, is_final: bool) -> None:
         self._takeover.close()
         self._checking.cancel()
+        self.guard.close()
         self._tunnels.close()
         self.datapath.flush()
         self.datapath.close()

@@ -42,6 +42,10 @@ class Port:
     ifindex: int
     is_internal: bool
     upcalls: UpcallSocket
+    awaits_guard: bool = False
+    """Whether the device may have moved into a container unnoticed. Its frames then get no flows, so each is a miss,
+    which the kernel finishes. That holds while an internal port is known as down, because a move sets it down.
+    """
 
 
 def _named(name: str) -> bytes:

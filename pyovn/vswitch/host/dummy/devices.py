@@ -156,7 +156,7 @@ class Dummies:
             self._configure(device, wanted.options)
         self.underlay.macs[device.name] = device.mac
         if is_new:
-            opened = DeviceOpened(device.mac, device.mtu, device.ifindex, device.up)
+            opened = DeviceOpened(device.mac, device.mtu, device.ifindex, device.up, device.up)
             self._switch.receive(device.name, opened, self._process.loop.now())
         elif before != (device.mac, device.mtu, device.ifindex):
             self._notify_changed(device)

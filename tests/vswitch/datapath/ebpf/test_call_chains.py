@@ -8,7 +8,7 @@ import pytest
 
 from pyovn.ebpf.compiler import _translate
 from pyovn.ebpf.operations import Function, allocate
-from pyovn.vswitch.datapath.ebpf.program import programs, upkeep
+from pyovn.vswitch.datapath.ebpf.program import guard, programs, upkeep
 
 MAX_FRAMES = 8
 MAX_STACK = 512
@@ -30,7 +30,7 @@ def stack_of(chain):
     return sum(size for _, size in chain)
 
 
-@pytest.mark.parametrize("program", [programs.receive, upkeep.upkeep])
+@pytest.mark.parametrize("program", [programs.receive, upkeep.upkeep, guard.guard])
 def test_ebpf_call_chains_fit_the_depth_and_stack_limits_of_linux_6_1(program):
     deepest, largest = chains(_translate(program, 0))
     assert len(deepest) <= MAX_FRAMES, deepest

@@ -10,10 +10,10 @@ from pyovn.vswitch.datapath.python.headers import exact_key
 from pyovn.vswitch.effects import Datagram, OffloadedFrame, Udp
 from pyovn.vswitch.host.tunnel_sockets import joined
 from pyovn.vswitch.tunnel.encap import encode_geneve
-from tests.packet.test_offload import unfinished as left_to_hardware
+from tests.packet.offloaded_frames import unfinished as left_to_hardware
 from tests.vswitch.board import make_board, parse_rule, udp
 from tests.vswitch.conntrack import frames as samples
-from tests.vswitch.datapath.python.test_exact_match import counters
+from tests.vswitch.datapath.python.twin_switches import counters
 
 REMOTE = 0xC0000202
 

@@ -9,9 +9,9 @@ import pytest
 from pyovn.openflow.message import Band, MeterCommand, MeterFlag, MeterMod
 from pyovn.vswitch.datapath.python import forward
 from pyovn.vswitch.effects import OffloadedFrame
-from tests.packet.test_offload import unfinished
+from tests.packet.offloaded_frames import unfinished
 from tests.vswitch.board import make_board, tcp, udp
-from tests.vswitch.datapath.python.test_exact_match import ACK, PORTS, counters, make_pair
+from tests.vswitch.datapath.python.twin_switches import ACK, PORTS, counters, make_pair
 
 LOG = "controller(userdata=01,meter_id=2)"
 PIPELINES = {

@@ -8,28 +8,19 @@ from struct import unpack_from
 
 import pytest
 
-from pyovn.openflow.message import FlowStatsRequest
 from pyovn.vswitch.conntrack.table import BAD_CHECKSUM
 from pyovn.vswitch.datapath.python import forward
-from tests.vswitch.board import Board, icmp, make_board, parse_rule, tcp, udp
+from tests.vswitch.board import icmp, make_board, parse_rule, tcp, udp
+from tests.vswitch.datapath.python.twin_switches import ACK, PORTS, counters, make_pair
 
 pytestmark = [pytest.mark.long, pytest.mark.essential]
 
-PORTS = ("p1", "p2", "p3")
 HOSTS = ("10.0.0.1", "10.0.0.2", "10.0.1.1")
 MARKING = "table=1,priority=6,tcp,ct_state=+est+trk actions=ct(commit,zone=1,exec(set_field:1->ct_mark)),resubmit(,2)"
-ACK = 0x10
 SYN = 0x02
 SYN_ACK = 0x12
 FIN_ACK = 0x11
 RST = 0x04
-
-
-def make_pair() -> tuple[Board, Board]:
-    """Two equal switches, of which the second has no exact-match cache."""
-    pair = make_board(*PORTS), make_board(*PORTS)
-    pair[1].switch.userspace.cache.is_enabled = False
-    return pair
 
 
 def random_rules(random: Random) -> list[str]:
@@ -261,12 +252,6 @@ def test_packet_with_a_bad_checksum_is_counted_once_when_its_connection_is_cache
     for each in (frame, frame, frame, frame[:-1] + b"?"):
         board.send("p1", each)
     assert BAD_CHECKSUM.count == before + 1
-
-
-def counters(board: Board) -> list[tuple[int, int, int]]:
-    """The packet and byte counters of all flows, with their table, priority and match."""
-    (reply,) = board.ask(FlowStatsRequest())
-    return sorted((flow.table, flow.priority, str(flow.match), flow.packets, flow.bytes) for flow in reply.flows)
 
 
 def test_mac_flood_does_not_evict_the_cache_entries_of_other_hosts():

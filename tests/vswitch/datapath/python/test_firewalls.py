@@ -11,12 +11,11 @@ from pyovn.vswitch.datapath.ebpf.connections import pack, unpack
 from pyovn.vswitch.datapath.ebpf.program import tcp as tcp_tracking
 from pyovn.vswitch.datapath.python import exact_match, forward
 from pyovn.vswitch.datapath.revalidator import purge
-from pyovn.vswitch.datapath.rounds import refresh
 from tests.conntrack_oracle.packets import packets_of
 from tests.conntrack_oracle.scripts import Step, script_of
-from tests.vswitch.board import Board, ethernet, ipv6, make_board, parse_rule, tcp, udp
+from tests.vswitch.board import ethernet, ipv6, make_board, parse_rule, tcp, udp
 from tests.vswitch.conntrack import frames
-from tests.vswitch.datapath.python.test_exact_match import counters, make_pair
+from tests.vswitch.datapath.python.twin_switches import FIREWALL, beginning, counters, make_pair, tracked
 
 pytestmark = [pytest.mark.long, pytest.mark.essential]
 
@@ -27,28 +26,6 @@ FIN_ACK = 0x11
 RST = 0x04
 FLAGS = (SYN, SYN, SYN_ACK, SYN_ACK, ACK, ACK, ACK, FIN_ACK, RST, 0)
 HOSTS = {1: "10.0.0.1", 2: "10.0.0.2", 3: "10.0.1.1"}
-FIREWALL = (
-    "table=0,priority=1,ip actions=ct(zone=NXM_OF_IN_PORT[],table=1)",
-    "table=0,priority=1,ipv6 actions=ct(zone=NXM_OF_IN_PORT[],table=1)",
-    "table=1,priority=9,ct_state=+inv+trk actions=drop",
-    "table=1,priority=7,ct_state=+est+trk,ct_mark=0x1/0x1 actions=drop",
-    "table=1,priority=1,ct_state=+trk actions=ct(commit,zone=NXM_OF_IN_PORT[]),resubmit(,2)",
-    "table=2,priority=1,in_port=1 actions=ct(zone=2,table=3)",
-    "table=2,priority=1,in_port=2 actions=ct(zone=1,table=3)",
-    "table=3,priority=9,ct_state=+inv+trk actions=drop",
-    "table=3,priority=5,ct_state=+est+trk actions=resubmit(,4)",
-    "table=4,priority=1,in_port=1 actions=dec_ttl,mod_dl_src:02:00:00:00:00:99,output:2",
-    "table=4,priority=1,in_port=2 actions=dec_ttl,output:1",
-)
-"""Two stateful firewalls in a row, each with its own zone, as between two VMs on one host."""
-
-
-def beginning(commit: str = "") -> tuple[str, str]:
-    """The flows by which the second firewall commits new connections, with extra `ct` arguments from `commit`."""
-    return (
-        f"table=3,priority=4,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=2{commit}),resubmit(,4)",
-        f"table=3,priority=4,ct_state=+new+trk,in_port=2 actions=ct(commit,zone=1{commit}),resubmit(,4)",
-    )
 
 
 def random_rules(random: Random) -> list[str]:
@@ -85,15 +62,6 @@ def random_frame(random: Random) -> tuple[str, bytes]:
     if random.random() < 0.2:
         frame = ipv6(f"fd00::{src}", f"fd00::{dst}", frame[23], frame[34:])
     return f"p{src}", frame if random.random() < 0.9 else frame[:12] + b"\x81\x00\x00\x07" + frame[12:]
-
-
-def tracked(board: Board) -> list[tuple[object, ...]]:
-    """The state of all connections, in a form that can be compared between switches."""
-    refresh(board.switch.ofproto, board.now)
-    found = connections(board.switch.userspace.conntrack)
-    return sorted(
-        (each.original, each.reply, each.replied, each.mark, each.label, each.expires, each.state) for each in found
-    )
 
 
 @pytest.mark.sampled(step=3)

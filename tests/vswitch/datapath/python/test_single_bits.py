@@ -6,8 +6,7 @@ import pytest
 
 from tests.vswitch.board import parse_rule
 from tests.vswitch.conntrack.frames import tcp, udp
-from tests.vswitch.datapath.python.test_exact_match import make_pair
-from tests.vswitch.datapath.python.test_firewalls import FIREWALL, beginning, tracked
+from tests.vswitch.datapath.python.twin_switches import FIREWALL, beginning, make_pair, tracked
 
 PORTS = (1000, 80)
 BACK = (80, 1000)

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 
 from pyovn.catalogue.fault import Fate, Fault, Row
-from pyovn.catalogue.fix import Blank, Fix, Guess, atom, nbctl
+from pyovn.catalogue.fix import Blank, Fix, Guess, nbctl
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.health_checks import unprobed
 from pyovn.diagnostics.engine.explain.causes.outside import by_nat, without_gateway
 from pyovn.diagnostics.engine.explain.causes.owners import balancer_title
 from pyovn.diagnostics.engine.explain.causes.permissions import by_stateless
 from pyovn.diagnostics.engine.explain.causes.route_commands import destination_of
+from pyovn.diagnostics.engine.explain.causes.variables import set_variable_command
 from pyovn.diagnostics.engine.explain.external_router import RoutedBack, routed_back
 from pyovn.diagnostics.engine.explain.own_link import lacks_gateway, missing_gateway
 from pyovn.diagnostics.engine.explain.packet_trace import Leg, TraceStep
@@ -127,28 +128,20 @@ def _wrong_variable(
     if missing := set(names) - values.keys():
         name = min(missing)
         new_value = _guess_from_question(address) if name == vip_variable else Blank("IP")
-        remedy = _set_variable_command(question, chassis, name, new_value)
+        remedy = set_variable_command(question, chassis, name, new_value)
         return Fault(f"{chassis} has no template variable {name}", culprit, (remedy,))
 
     value = values.get(vip_variable, address)
     is_port_address = any(value in ips_of(port) for port in network.ports(step.datapath.uuid))
     is_same_family = (":" in value) == question.ipv6
     if step.datapath.is_router and not is_port_address and value != address and is_same_family:
-        remedy = _set_variable_command(question, chassis, vip_variable, _guess_from_question(address))
+        remedy = set_variable_command(question, chassis, vip_variable, _guess_from_question(address))
         return Fault(f"on {chassis}, {vip_variable} is {value}, and not {address}", culprit, (remedy,))
     return None
 
 
 def _guess_from_question(address: str) -> Guess:
     return Guess(address, "IP", "it is the address that was asked about")
-
-
-def _set_variable_command(question: Question, chassis: str, variable: str, value: str) -> Fix:
-    """The command that gives a host a template variable."""
-    setting = f"variables:{variable}=" + atom(value)
-    if question.northbound.where(nb.ChassisTemplateVar, "chassis", chassis, columns=""):
-        return nbctl("set", "Chassis_Template_Var", chassis, setting)
-    return nbctl("create", "Chassis_Template_Var", "chassis=" + atom(chassis), setting)
 
 
 def missing_backend(question: Question, leg: Leg, address: str) -> Fault | None:

@@ -9,6 +9,7 @@ from pyovn.catalogue.fault import Fate, Fault, Row
 from pyovn.catalogue.fix import Fix, nbctl
 from pyovn.catalogue.neutron import forbidden_fixed_ip
 from pyovn.core.value import Value, replace
+from pyovn.diagnostics.engine.explain.causes.faulty_rules import by_faulty_match
 from pyovn.diagnostics.engine.explain.causes.machines import disabled
 from pyovn.diagnostics.engine.explain.causes.router_ports import dangling, disabled_router
 from pyovn.diagnostics.engine.explain.causes.router_rows import peer_of
@@ -33,6 +34,7 @@ from pyovn.diagnostics.model.network.view import ANY_HOST, MACHINES
 from pyovn.diagnostics.model.network.words import CIDR, called, nbctl_rule, place
 from pyovn.diagnostics.model.outside.machines import is_on_internet
 from pyovn.logical.lexer import quote
+from pyovn.logical.port_security import parse_entry
 from pyovn.logical.uses import match_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
@@ -156,6 +158,8 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Fault:
         return _without_dropping_acl(question, leg, last, evaluation)
 
     row = acl.row
+    if cause := by_faulty_match(question, row, evaluation, f"{subject} it{when}"):
+        return cause
     if cause := unseen_sender(question, evaluation, row, _need(question, leg, last, row)):
         return replace(cause, sentence=f"{subject} it{when}: {cause.sentence}")
     fact = acl.with_match(f"{subject} it{when}")
@@ -492,10 +496,20 @@ def refused_address(question: Question, port: LogicalPort, step: TraceStep) -> F
     row = port_with_ids(question.network, port.name)
     if row and (fault := forbidden_fixed_ip(row, mac, address)):
         return fault
+    if cause := _by_invalid_entry(question, port):
+        return cause
     used = f"{mac} {address}"
     fact = f"port_security of {port.name} does not let it {verb} {used}, only {' or '.join(port.security)}"
     remedy = nbctl("lsp-set-port-security", port.name, *port.security, used, need=AllowAddress(port, address))
     return Fault(fact, Row("Logical_Switch_Port", port.name, "port_security", row.uuid if row else ""), (remedy,))
+
+
+def _by_invalid_entry(question: Question, port: LogicalPort) -> Fault | None:
+    """The cause if a port's `port_security` has an invalid entry, which may be meant to allow the packet."""
+    rows = question.northbound.where(nb.LogicalSwitchPort, "name", port.name, columns="port_security")
+    if rows and any(text.strip() and not parse_entry(text) for text in rows[0].port_security):
+        return known_fault(question, rows[0], "port_security")
+    return None
 
 
 def arp_blocked(question: Question, leg: Leg) -> Iterator[Fault]:

@@ -32,6 +32,7 @@ from pyovn.diagnostics.engine.explain.causes.attachments import (
     without_localnet,
 )
 from pyovn.diagnostics.engine.explain.causes.balancing import missing_backend
+from pyovn.diagnostics.engine.explain.causes.faulty_rules import by_faulty_match
 from pyovn.diagnostics.engine.explain.causes.machines import port_faults, used_by_others
 from pyovn.diagnostics.engine.explain.causes.neighbors import in_port_security, no_such_address, unlisted_machine
 from pyovn.diagnostics.engine.explain.causes.outside import only_for_snat, rule_row
@@ -208,6 +209,8 @@ def by_policy(question: Question, leg: Leg, last: TraceStep) -> Fault:
     row = question.of_router(last, nb.LogicalRouterPolicy, "policies")
     if row is None:
         return Fault(f"a routing policy of {name} drops packets to {destination_of(last)}")
+    if cause := by_faulty_match(question, row, last, f"the routing policy {row.priority} of {name} drops it"):
+        return cause
     decided = Row(POLICY, f"{name} {row.priority}", "match", row.uuid)
     remedy = commands.policy_exception(question, leg, last, row)
     return Fault(

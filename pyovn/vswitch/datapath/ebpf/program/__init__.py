@@ -10,15 +10,18 @@ connections.
 - `key`, `headers`, `skb`: the flow key, protocol headers, and the kernel's packet buffer
 - `parse`, `rewrite`: from frame to key, and from key to frame
 - `offloads`: the check that a pending checksum or segmentation cannot change the key
+- `guard`: the program that runs this check on the ports of the kernel module
 - `flow_table`: megaflows and their masks
 - `actions`, `meter`, `choice`: actions, meters, and the bucket choice of select groups
 - `conntrack`, `nat`, `validation`: the `ct` action, NAT, and the checks of checksums, lengths and flags
+- `host_sockets`: the ports that NAT leaves to the host
 - `connections`, `index`: the connection table and its hash index
 - `stages`, `tuples`, `tcp`: connection states, timeouts and TCP windows, shared with the Python datapath
 - `fragments`: reassembly for `ct`, and fragmentation on output
 - `encap`, `tunnel_devices`: tunnels encapsulated by the program, and by the kernel's tunnel devices
 - `upcall`: passing packets to the daemon and back
 - `upkeep`: the program that the daemon runs to find and delete connections
+- `injection`: the program that the daemon runs to probe the host's firewall
 - `settings`, `counters`: ports and devices, and the reasons for upcalls and drops
 
 Begin with `programs.receive`, then `actions.step`. The daemon's side is `pyovn.vswitch.datapath.ebpf`, whose `LAYOUT`

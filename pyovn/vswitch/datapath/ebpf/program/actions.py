@@ -127,7 +127,7 @@ def step(skb: Skb, packet: Packet) -> int:
         is_gathered = packet.current.key.frag != 0 and SETTINGS[0].gathered_families >> packet.wire.ends.family & 1 != 0
         if not (is_gathered or packet.validity):
             validate(skb, packet)
-        outcome = _reassemble(skb, packet, ct.zone, index) if is_gathered else track(packet, ct)
+        outcome = _reassemble(skb, packet, ct.zone, index) if is_gathered else track(skb, packet, ct)
         if outcome != AGAIN:
             return outcome
         packet.current.action = index

@@ -34,6 +34,7 @@ from pyovn.vswitch.datapath.ebpf.program.nat import (
     translate,
 )
 from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
+from pyovn.vswitch.datapath.ebpf.program.skb import Skb
 from pyovn.vswitch.datapath.ebpf.program.tuples import NO_TYPE, counterpart, has_ports, invert, is_icmp
 from pyovn.vswitch.datapath.ebpf.program.validation import VALID
 
@@ -64,7 +65,7 @@ class Ct(Struct):
 
 
 @separate
-def track(packet: Packet, ct: Ct) -> int:
+def track(skb: Skb, packet: Packet, ct: Ct) -> int:
     """Execute `ct` on a packet that has been validated. Returns an outcome as defined in `counters`."""
     tracked = packet.current.key.ct
     if packet.validity != VALID:
@@ -82,7 +83,7 @@ def track(packet: Packet, ct: Ct) -> int:
             return _set_invalid(tracked, ct)
         place = connections.find(packet.wanted, NOWHERE)
         if place == NOWHERE:
-            return _track_new(packet, ct)
+            return _track_new(skb, packet, ct)
     connection = CONNECTIONS[place >> 1]
     if not connections.lock(connection):
         return AGAIN
@@ -220,7 +221,7 @@ def _state_after(outcome: int, state: int, zone: int, now: int) -> int:
 
 
 @separate
-def _track_new(packet: Packet, ct: Ct) -> int:
+def _track_new(skb: Skb, packet: Packet, ct: Ct) -> int:
     tracked = packet.current.key.ct
     stage = stages.first_stage(packet.wanted.protocol, packet.segment.kind, packet.wanted.dport)
     if stage == stages.INVALID or packet.current.quote.family:
@@ -239,7 +240,7 @@ def _track_new(packet: Packet, ct: Ct) -> int:
     if slot == NOWHERE:
         return drop(Reason.DROP_CONNTRACK_FULL)
     CONNECTIONS[slot].client = client
-    return _commit(packet, ct, slot, stage)
+    return _commit(skb, packet, ct, slot, stage)
 
 
 @separate
@@ -272,7 +273,7 @@ def _evict(packet: Packet, zone: int, client: int) -> int:
     return slot
 
 
-def _commit(packet: Packet, ct: Ct, slot: int, stage: int) -> int:
+def _commit(skb: Skb, packet: Packet, ct: Ct, slot: int, stage: int) -> int:
     connection = CONNECTIONS[slot]
     connection.tuples[ORIGINAL] = packet.wanted
     # If two CPUs create the same connection, only one claim succeeds. The other then finds the winner's connection.
@@ -280,7 +281,7 @@ def _commit(packet: Packet, ct: Ct, slot: int, stage: int) -> int:
     if outcome != connections.CLAIMED:
         connection.state.change(BUSY, FREE)
         return AGAIN if outcome == connections.TAKEN else drop(Reason.DROP_CONNTRACK_FULL)
-    if not choose_reply(slot, ct.nat, packet.now):
+    if not choose_reply(skb, slot, ct.nat, packet.now):
         connections.withdraw(packet.wanted, 2 * slot)
         connection.state.change(BUSY, FREE)
         return drop(Reason.DROP_NAT_EXHAUSTED)

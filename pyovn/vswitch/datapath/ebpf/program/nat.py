@@ -17,9 +17,11 @@ from pyovn.vswitch.datapath.ebpf.program.connections import (
     claim,
     find_source,
 )
+from pyovn.vswitch.datapath.ebpf.program.host_sockets import has_socket
 from pyovn.vswitch.datapath.ebpf.program.index import NUMBER, mix
 from pyovn.vswitch.datapath.ebpf.program.key import Address, Branch, Tuple
 from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
+from pyovn.vswitch.datapath.ebpf.program.skb import Skb
 from pyovn.vswitch.datapath.ebpf.program.tuples import has_ports, invert, is_icmp
 
 # Bits of `ct_state`.
@@ -58,7 +60,7 @@ class _Search(Struct):
     tried: i64
 
 
-def choose_reply(slot: int, nat: Nat, now: int) -> bool:
+def choose_reply(skb: Skb, slot: int, nat: Nat, now: int) -> bool:
     """Choose an unused reply tuple for a new connection and add it to the index.
 
     The caller must own `slot`. Returns False if no tuple is free.
@@ -68,13 +70,13 @@ def choose_reply(slot: int, nat: Nat, now: int) -> bool:
     if not nat.kind & (SNAT | DNAT):
         return claim(connection.tuples[REPLY], 2 * slot + REPLY, now) == CLAIMED
     if keeps_mappings(nat) and _propose_mapping(connection, nat, now):
-        if claim(connection.tuples[REPLY], 2 * slot + REPLY, now) == CLAIMED:
+        if not _is_of_host(skb, connection) and claim(connection.tuples[REPLY], 2 * slot + REPLY, now) == CLAIMED:
             return True
         invert(connection.tuples[REPLY], connection.tuples[ORIGINAL])
     search = _Search(slot, now, random32())
     settings = SETTINGS[0]
     for _ in range(_ROWS):
-        if _search_row(search, nat):
+        if _search_row(skb, search, nat):
             return True
         if now < settings.short_search_until:
             return False
@@ -125,13 +127,28 @@ def has_new_source_port(connection: Connection) -> bool:
 
 
 @separate
-def _search_row(search: _Search, nat: Nat) -> bool:
+def _search_row(skb: Skb, search: _Search, nat: Nat) -> bool:
     connection = CONNECTIONS[search.slot]
     for _ in range(_COLUMNS):
         _propose(connection, nat, search)
+        if _is_of_host(skb, connection):
+            continue
         if claim(connection.tuples[REPLY], 2 * search.slot + REPLY, search.now) == CLAIMED:
             return True
     return False
+
+
+@separate
+def _is_of_host(skb: Skb, connection: Connection) -> bool:
+    """Whether a translated source would take the replies of one of the host's own sockets.
+
+    In Linux, zone 0 also has the host's connections, and flows that masquerade to the host's address rely on that.
+    """
+    original = connection.tuples[ORIGINAL]
+    reply = connection.tuples[REPLY]
+    if original.zone or (reply.dst == original.src and reply.dport == original.sport):
+        return False
+    return has_socket(skb, reply)
 
 
 @separate

@@ -9,14 +9,15 @@ may read the kernel's own structure. So this module learns both from the way in 
 
 The place of the checksum shows when the frame is truncated after the last byte that must not change. If the checksum
 lies beyond that byte, older kernels refuse, and those since September 2026 give up the offload. Otherwise the checksum
-stays open. Truncation loses the payload, so the program either restores it, or truncates a copy.
+stays open. Truncation loses the payload, so the program either restores it, or truncates a copy. Once it has seen the
+kernel refuse, it needs neither.
 """
 
 from __future__ import annotations
 
 from typing import Annotated
 
-from pyovn.ebpf.language import PerCpu, Struct, below, i64, separate, sizeof, u8, u16, view
+from pyovn.ebpf.language import Array, PerCpu, Struct, below, i64, separate, sizeof, u8, u16, view
 from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ETH_RARP, ICMP, ICMPV6, IGMP, SCTP, TCP, UDP
 from pyovn.packet.offload import CRC_AT, MIN_PAYLOAD, is_data_segment
 from pyovn.vswitch.datapath.ebpf.program import encap
@@ -28,6 +29,7 @@ from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
 from pyovn.vswitch.datapath.ebpf.program.skb import (
     AFTER_MAC,
     KEEP_GSO_SIZE,
+    LOWER_LEVEL,
     MAX_SUMMED,
     OUTER_IPV4,
     OUTER_IPV6,
@@ -80,6 +82,15 @@ class _Trial(Struct):
     result: i64
 
 
+class _Kernel(Struct):
+    """How this kernel has answered the truncation of frames whose checksum is in a harmless place."""
+
+    has_refused: i64
+    has_truncated: i64
+    """This overrides `has_refused`, because a guest can make any kernel refuse."""
+
+
+_KERNEL = Array("kernel", _Kernel, 1)
 _SAVED = PerCpu("saved_bytes", _Saved, 1)
 _TRIAL = PerCpu("trial", _Trial, 1)
 
@@ -89,30 +100,29 @@ def check(skb: Skb, packet: Packet) -> int:
     """Classify the offloads of a frame that has just been parsed. An invalid frame may be damaged afterwards."""
     if skb.gso_size:
         return _check_segmentation(skb, packet)
-    if not is_unfinished(skb, packet):
+    if not is_unfinished(skb):
         return HARMLESS
     if encap.has_outer_checksum(skb, packet):
         # The open checksum may be the tunnel's. The kernel forgets that one together with the tunnel headers.
         if not encap.decapsulate(skb, packet):
             return INVALID
-        if not is_unfinished(skb, packet):
+        if not is_unfinished(skb):
             return HARMLESS
     return _check_checksum(skb, packet)
 
 
-def is_unfinished(skb: Skb, packet: Packet) -> bool:
-    """Whether the frame still awaits checksum offload. It is true too if the kernel has no memory for the test.
+def is_unfinished(skb: Skb) -> bool:
+    """Whether the frame still awaits checksum offload.
 
-    The kernel ignores a request to adjust a checksum of such a frame. So make the request for the first two bytes of
-    the Ethernet destination, and see whether they change.
+    Helpers show the kernel's three other states: verified, summed by the network card, and unknown. Only an unknown
+    checksum can be marked as verified.
     """
-    at = packet.layers.l2
-    after = Short()
-    if skb.l4_csum_replace(at, 0, 1, 0) or skb.load_bytes(at, after, sizeof(after)):
+    if skb.csum_level(QUERY_LEVEL) >= 0 or skb.csum_update(0) >= 0:
+        return False
+    skb.csum_level(RAISE_LEVEL)
+    if skb.csum_level(QUERY_LEVEL) < 0:
         return True
-    if after.value == packet.wire.eth_dst.parts[0]:
-        return True
-    skb.store_bytes(at, packet.wire.eth_dst, sizeof(after), 0)
+    skb.csum_level(LOWER_LEVEL)
     return False
 
 
@@ -170,7 +180,9 @@ def _check_checksum(skb: Skb, packet: Packet) -> int:
     judged = _judged_bytes(packet)
     if not judged or judged > _LONGEST_HEADERS:
         return UNUSUAL
-    if _save_ordinary_payload(skb, packet):
+    if _KERNEL[0].has_refused and not _KERNEL[0].has_truncated:
+        result = _expect_refusal(skb, judged)
+    elif _save_ordinary_payload(skb, packet):
         result = _truncate_and_restore(skb, packet, judged)
     else:
         result = _truncate_copy(skb, judged)
@@ -178,6 +190,13 @@ def _check_checksum(skb: Skb, packet: Packet) -> int:
         return result
     # If the frame still has our own tunnel headers, the mark is that of a switch on this machine.
     return HARMLESS if packet.layers.l2 or judged <= _EARLIEST_INNER_CHECKSUM else UNUSUAL
+
+
+def _expect_refusal(skb: Skb, judged: int) -> int:
+    """Truncate the frame itself, without a way to restore it. A wrong expectation costs one frame."""
+    length = skb.length
+    result = _truncate(skb, judged)
+    return result if skb.length == length else INVALID
 
 
 def _save_ordinary_payload(skb: Skb, packet: Packet) -> bool:
@@ -248,8 +267,17 @@ def _truncate(skb: Skb, judged: int) -> int:
     error = skb.change_tail(judged + sizeof(Short) - 1, 0)
     if error == -_ENOTSUPP:
         return _TUNNELED
+    if error == -_EINVAL:
+        # Write only once, because all CPUs read this for each frame.
+        if not _KERNEL[0].has_refused:
+            _KERNEL[0].has_refused = True
+        return HARMLESS
     if error:
-        return HARMLESS if error == -_EINVAL else INVALID
+        return INVALID
     # Only a frame without an open checksum can be marked as verified. The mark also spares its receiver some work.
     skb.csum_level(RAISE_LEVEL)
-    return HARMLESS if skb.csum_level(QUERY_LEVEL) >= 0 else INVALID
+    if skb.csum_level(QUERY_LEVEL) < 0:
+        return INVALID
+    if not _KERNEL[0].has_truncated:
+        _KERNEL[0].has_truncated = True
+    return HARMLESS

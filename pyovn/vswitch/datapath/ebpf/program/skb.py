@@ -29,6 +29,11 @@ QUERY_LEVEL = 0
 """The request that makes `csum_level` return the number of checksums that the network card has verified, minus one."""
 RAISE_LEVEL = 1
 """The request that marks one more checksum as verified."""
+LOWER_LEVEL = 2
+"""The request that undoes RAISE_LEVEL."""
+
+TO_INGRESS = 1
+"""A flag of `redirect` and `clone_redirect`: let the device receive the frame."""
 
 MAX_SUMMED = 512
 """The most bytes that `csum_diff` sums in one call."""
@@ -121,6 +126,11 @@ class Skb(Context):
 
     @helper(43)
     def change_head(self, size: int, flags: int) -> int:
+        raise NotImplementedError
+
+    @helper(40)
+    def csum_update(self, difference: int) -> int:
+        """Add to a network card's sum over the whole packet. Negative if the frame has no such sum."""
         raise NotImplementedError
 
     @helper(135)

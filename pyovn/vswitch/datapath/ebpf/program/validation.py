@@ -119,7 +119,7 @@ def _has_right_checksum(skb: Skb, packet: Packet, checksum: int) -> bool:
     if not packet.current.mru and skb.csum_level(QUERY_LEVEL) >= (packet.layers.l2 != 0):
         return True
     # The open checksum of an unfinished frame may be another one, such as that inside a VM's own tunnel.
-    return _is_sum_right(skb, packet, total) or is_unfinished(skb, packet)
+    return _is_sum_right(skb, packet, total) or is_unfinished(skb)
 
 
 @separate

@@ -1,0 +1,81 @@
+"""`pyovn drain`: sets `ovn-gateway-drain`, and waits until the standbys have claimed this gateway's ports."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.catalogue.gateway_state import GatewayState
+from pyovn.commands.call import Call
+from pyovn.commands.gateway_wait import DONE, OPTIONS, UNFINISHED, Outcome, carry_out, is_settled, states
+from pyovn.commands.syntax import Syntax
+from pyovn.core.listing import counted, some_of
+from pyovn.diagnostics.tools.doctor.system import System
+from pyovn.diagnostics.tools.doctor.yielding import read_state
+from pyovn.schemas.vswitch_settings import HostIds
+
+USAGE = """\
+usage: pyovn drain [OPTIONS]
+
+Moves this gateway's routers and external ports to its standbys, and waits until they have claimed them.
+The gateway stays drained, also through a reboot, until you run `pyovn undrain`. VMs do not move.
+"""
+NOTES = "The exit status is 0 if no gateway port is left on this host, 1 if one is or may be, and 2 after an error."
+SYNTAX = Syntax(USAGE, OPTIONS, NOTES)
+BLOCKED_S = 3.0
+"""An obstacle that lasts this long ends the wait."""
+
+
+def run(call: Call) -> int:
+    return carry_out(call, _drain)
+
+
+def _drain(system: System, timeout_s: int) -> Outcome:
+    # Ask first, so that a controller that would ignore the setting does not get it.
+    before = read_state(system)
+    system.run("ovs-vsctl", "--no-wait", "set", "Open_vSwitch", ".", f"external_ids:{HostIds.ovn_gateway_drain}=true")
+
+    blocked_since = None
+    state = before
+    for state in states(system, timeout_s):
+        if _has_let_go(state) and is_settled(state):
+            break
+        if not state.is_blocked:
+            blocked_since = None
+        elif blocked_since is None:
+            blocked_since = system.now()
+        elif system.now() >= blocked_since + BLOCKED_S:
+            break
+
+    is_empty = _has_let_go(state) and state.has_database and not (state.ports or state.moving_ports)
+    return Outcome(DONE if is_empty else UNFINISHED, state, list(_drain_report(before, state, is_empty=is_empty)))
+
+
+def _has_let_go(state: GatewayState) -> bool:
+    return state.is_drained and state.is_yielding and state.has_flows
+
+
+def _drain_report(before: GatewayState, state: GatewayState, *, is_empty: bool) -> Iterator[str]:
+    left = {port.name for port in state.ports}.union(state.moving_ports)
+    moved = [port.name for port in before.ports if port.name not in left]
+    if moved:
+        yield f"moved to other gateways: {some_of(moved)}"
+
+    staying: dict[str, list[str]] = {}
+    for port in state.ports:
+        staying.setdefault(port.obstacle, []).append(port.name)
+    for obstacle, names in staying.items():
+        yield f"still here: {some_of(names)}" + (f", because {obstacle}" if obstacle else "")
+    if not is_settled(state):
+        yield f"not yet claimed by a gateway: {some_of(state.moving_ports)}"
+    if state.vm_ports:
+        yield f"not moved by a drain: {counted(state.vm_ports, 'VM port')}"
+
+    if is_empty:
+        yield "This gateway is drained. Run `pyovn undrain` when the maintenance is over."
+    elif _has_let_go(state) and not state.has_database:
+        yield "This gateway has yielded its ports. Without the southbound database, nothing shows who has them now."
+    elif _has_let_go(state):
+        yield "This gateway is drained only in part. Run `pyovn undrain` when the maintenance is over."
+    else:
+        yield from (finding.sentence for finding in state.findings if not state.ports)
+        yield "This gateway is not drained yet. It yields as soon as it can, unless you run `pyovn undrain`."

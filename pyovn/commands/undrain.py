@@ -1,0 +1,48 @@
+"""`pyovn undrain`: removes `ovn-gateway-drain`, and waits until this gateway has taken its ports back."""
+
+from __future__ import annotations
+
+from pyovn.catalogue.host_facts import AwaitedCopies
+from pyovn.commands.call import Call
+from pyovn.commands.gateway_wait import DONE, OPTIONS, UNFINISHED, Outcome, carry_out, is_settled, states
+from pyovn.commands.syntax import Syntax
+from pyovn.core.listing import some_of
+from pyovn.diagnostics.tools.doctor.system import CannotCheck, System
+from pyovn.diagnostics.tools.doctor.yielding import read_state
+from pyovn.schemas.vswitch_settings import HostIds
+
+USAGE = """\
+usage: pyovn undrain [OPTIONS]
+
+Ends the drain of this gateway, and waits until it has taken back the ports for which it is preferred.
+"""
+NOTES = """\
+The exit status is 0 if the gateway serves again, 1 if it still yields for another reason, and 2 after an error.
+"""
+SYNTAX = Syntax(USAGE, OPTIONS, NOTES)
+
+
+def run(call: Call) -> int:
+    return carry_out(call, _undrain)
+
+
+def _undrain(system: System, timeout_s: int) -> Outcome:
+    system.run("ovs-vsctl", "--no-wait", "remove", "Open_vSwitch", ".", "external_ids", HostIds.ovn_gateway_drain)
+    try:
+        state = read_state(system)
+    except CannotCheck as error:
+        raise CannotCheck(f"{HostIds.ovn_gateway_drain} is removed, but {error}") from None
+
+    for state in states(system, timeout_s):
+        awaits_copies = any(isinstance(finding.fact, AwaitedCopies) for finding in state.findings)
+        if not state.is_drained and state.has_flows and is_settled(state) and not awaits_copies:
+            break
+    if state.is_drained or not state.has_flows:
+        return Outcome(UNFINISHED, state, ["ovn-controller has not followed the setting yet. Run `pyovn doctor`."])
+    if state.is_yielding:
+        reasons = [finding.sentence for finding in state.findings]
+        return Outcome(UNFINISHED, state, [*reasons, "The drain is over, but this gateway still yields."])
+
+    names = [port.name for port in state.ports]
+    serving = [f"served here: {some_of(names)}"] if names else []
+    return Outcome(DONE, state, [*serving, "This gateway is back in service."])

@@ -1,0 +1,1 @@
+"""Tests of the front end that the commands of `pyovn` share."""
