@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.catalogue.host_facts import AwaitedCopies
+from pyovn.catalogue.host_facts import AwaitedCopies, RecoveringUplink
 from pyovn.commands.call import Call
 from pyovn.commands.gateway_wait import DONE, OPTIONS, UNFINISHED, Outcome, carry_out, is_settled, states
 from pyovn.commands.syntax import Syntax
@@ -34,8 +34,8 @@ def _undrain(system: System, timeout_s: int) -> Outcome:
         raise CannotCheck(f"{HostIds.ovn_gateway_drain} is removed, but {error}") from None
 
     for state in states(system, timeout_s):
-        awaits_copies = any(isinstance(finding.fact, AwaitedCopies) for finding in state.findings)
-        if not state.is_drained and state.has_flows and is_settled(state) and not awaits_copies:
+        returns_soon = any(isinstance(finding.fact, AwaitedCopies | RecoveringUplink) for finding in state.findings)
+        if not state.is_drained and state.has_flows and is_settled(state) and not returns_soon:
             break
     if state.is_drained or not state.has_flows:
         return Outcome(UNFINISHED, state, ["ovn-controller has not followed the setting yet. Run `pyovn doctor`."])

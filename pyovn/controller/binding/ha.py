@@ -237,6 +237,19 @@ def is_alive(db: Engine, chassis: str) -> bool:
 
 
 @query
+def is_heard(db: Engine, chassis: str) -> bool:
+    """Whether BFD packets arrive from a chassis, although its session may not be up yet."""
+    is_starting = any(row.bfd_status.get("state") == "init" for row in _interfaces_to(db, chassis))
+    return is_alive(db, chassis) or (is_starting and db.get(SwitchAway, SWITCH) is None)
+
+
+@query
+def flap_count(db: Engine, chassis: str) -> tuple[str, ...]:
+    """A value that changes with each failure of a session, also with one that ovn-controller has slept through."""
+    return tuple(row.bfd_status.get("flap_count", "") for row in _interfaces_to(db, chassis))
+
+
+@query
 def has_yielded(db: Engine, chassis: str) -> bool:
     """Whether another gateway signals that it leaves its ports to the others. Every switch then skips it."""
     signal = DIAGNOSTICS[CONCATENATED]

@@ -13,5 +13,5 @@ consider itself isolated, and the gateway's own VMs would lose their routers.
 
 The signal covers all ports of the host, and upstream's ovn-controller ignores it. Hence the invariant: a gateway yields
 only while each of its ports has a *successor* that is alive, is no worse off, and has itself said that it obeys the
-signal. Begin with `yielding.py`.
+signal. Begin with `stages.py`.
 """

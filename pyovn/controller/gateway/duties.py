@@ -9,6 +9,7 @@ from pyovn.controller.binding.ha import members_of
 from pyovn.controller.binding.local_datapaths import LINKS, peer_of, port_ref
 from pyovn.controller.gateway.settings import is_in_use
 from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.patch import bridge_of
 from pyovn.controller.physical.ports import is_localnet
 from pyovn.logical.hosts import GATEWAY_TYPES
 from pyovn.query import Engine, each, index, query, some
@@ -133,3 +134,24 @@ def _networks(_: Engine, duty: Duty) -> frozenset[str]:
 
 NETWORKS = each((DUTIES, _networks))
 """The physical networks that this host needs as an active or standby gateway."""
+
+
+def _outer_switch(db: Engine, ref: str) -> Iterator[str]:
+    """The logical switch on which a gateway port itself is."""
+    port = db.get(sb.PortBinding, ref)
+    if port is None or duty_of(db, ref) is None:
+        return
+    gateway = None if port.type == "external" else _router_port_of(db, port)
+    for attachment in attachments(db, port):
+        if gateway is None or attachment.router_port == gateway.uuid:
+            yield attachment.switch
+
+
+def _bridgeless(db: Engine, switch: str) -> list[str]:
+    """A switch with several segments needs only one of them on each host."""
+    networks = [network_of(db, localnet) for localnet in LOCALNETS(db, switch)]
+    return [] if any(bridge_of(db, network) for network in networks) else networks
+
+
+BRIDGELESS = each((each((SHARED_PORTS, _outer_switch)), _bridgeless))
+"""The physical networks without which a gateway port is useless, and for which this host has no bridge."""

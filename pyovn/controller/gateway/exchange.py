@@ -27,12 +27,16 @@ SILENCE_S = 2.0
 """A partner that has not answered for this long is silent."""
 GREETING_S = 5.0
 """The time in which a new partner's BFD session comes up, and its first answer arrives."""
+BUSY_S = 30.0
+"""How long a partner's ovn-controller may be too busy to answer, as when it takes over many routers."""
 PATIENCE_S = 120.0
 """How long the restart of a partner's ovn-controller may take."""
 
 
 class Contact(Enum):
     ANSWERS = auto()
+    BUSY = auto()
+    """The partner has answered within `BUSY_S`."""
     SILENT = auto()
     LOST = auto()
     """The partner has been silent for longer than `PATIENCE_S`."""
@@ -64,6 +68,8 @@ class _Conversation:
         is_new = now < self.began_at + GREETING_S
         if self.latest is not None and now < self.heard_at + SILENCE_S:
             return Partner(Contact.ANSWERS, is_new, self.latest.status)
+        if now < self.heard_at + BUSY_S:
+            return Partner(Contact.BUSY, is_new)
         if now < max(self.began_at, self.heard_at) + PATIENCE_S:
             return Partner(Contact.SILENT, is_new)
         return Partner(Contact.LOST, is_new)
@@ -91,7 +97,11 @@ class Exchange:
         return True
 
     def follow(self, now: float, *, can_hear: bool) -> None:
-        """Bring the facts up to date. While this host cannot hear its partners, their silence does not count."""
+        """Bring the facts up to date.
+
+        The partners' silence does not count while this host cannot hear them, or is too busy to ask.
+        """
+        pause_s = max(0.0, now - self._asks_at)
         gained, lost = self._db.take(PARTNERS)
         for chassis in lost:
             del self._conversations[chassis]
@@ -101,12 +111,13 @@ class Exchange:
         for chassis, conversation in self._conversations.items():
             if not can_hear:
                 conversation.began_at = now
+            conversation.heard_at = min(now, conversation.heard_at + pause_s)
             store(self._db, Partner, chassis, conversation.partner(now))
 
-    def is_heard_by(self, chassis: str) -> bool:
-        """Whether the partner had this host's present status when it last spoke."""
+    def has_heard(self, chassis: str, status: Status) -> bool:
+        """Whether the partner had this status of this host when it last spoke."""
         latest = self._conversations[chassis].latest
-        return latest is not None and latest.heard == self._serial
+        return status == self._status and latest is not None and latest.heard == self._serial
 
     def tell(self, status: Status, now: float, *, asks: bool) -> Iterator[PacketOut]:
         """The answers that are owed, and the questions that are due. A new status is sent at once."""

@@ -16,6 +16,7 @@ from pyovn.controller.gateway.status import Uplink
 from pyovn.controller.gateway.succession import failure_of, name_of, obstacle_of
 from pyovn.controller.gateway.uplinks import cards_of
 from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.patch import bridge_of
 from pyovn.controller.host.settings import is_on
 from pyovn.logical.hosts import GATEWAY_TYPES
 from pyovn.query import Engine
@@ -69,7 +70,9 @@ def _reasons_to_yield(db: Engine, trouble: Trouble) -> Iterator[Finding]:
     if trouble.is_drained:
         yield Finding("this gateway is drained, and has yielded its ports", host_facts.DrainedGateway())
     for uplink in trouble.failed:
-        sentence = f"this gateway has yielded its ports, because {failure_of(uplink)}; {STAYS_DEAD}"
+        has_bridge = bridge_of(db, uplink.network) is not None
+        failure = failure_of(uplink) if has_bridge else f"the physical network {uplink.network} has no bridge"
+        sentence = f"this gateway has yielded its ports, because {failure}; {STAYS_DEAD}"
         yield _of_uplink(db, sentence, uplink)
     for network in sorted({uplink.network for uplink in trouble.recovering}):
         sentence = f"this gateway has yielded its ports until the physical network {network} has proved stable"

@@ -41,7 +41,9 @@ class Uplink(NamedTuple):
         return Uplink(self.network)
 
 
-class Stage(IntEnum):
+class Stance(IntEnum):
+    """As much of a gateway's stage as its partners need to know."""
+
     SERVES = 0
     INTENDS = 1
     """The gateway yields as soon as its successors have heard that."""
@@ -49,7 +51,7 @@ class Stage(IntEnum):
 
 
 class Status(msgspec.Struct, frozen=True, array_like=True):
-    stage: Stage = Stage.SERVES
+    stance: Stance = Stance.SERVES
     uplinks: tuple[tuple[Uplink, Health], ...] = ()
     """Each probed next hop, and each carrier that is not up."""
     lacks_database: bool = False

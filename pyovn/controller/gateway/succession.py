@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.catalogue.hosts import runs_pyovn
-from pyovn.controller.binding.ha import has_yielded, is_alive, is_available, is_yielding
-from pyovn.controller.gateway.duties import DUTIES, HOLDERS, Duty
+from pyovn.controller.binding.ha import has_yielded, is_alive, is_available, is_heard, is_yielding
+from pyovn.controller.gateway.duties import DUTIES, HOLDERS, PARTNERS, Duty
 from pyovn.controller.gateway.exchange import Contact, Partner
 from pyovn.controller.gateway.status import Health, Status, Uplink, checksum
 from pyovn.controller.host.chassis import chassis_ref
@@ -27,12 +27,14 @@ class Own(NamedTuple):
     """The watched uplinks that are down."""
     has_database: bool = False
     """Whether the southbound database has been in reach for a while."""
+    is_doubtful: bool = False
+    """Whether a watched uplink is neither up nor down yet."""
 
 
 OWN = "own"
 
 
-def _own(db: Engine) -> Own:
+def own_state(db: Engine) -> Own:
     return db.get(Own, OWN) or Own()
 
 
@@ -51,10 +53,33 @@ def _standbys(db: Engine, duty: Duty) -> tuple[str, ...]:
     return duty.members[duty.members.index(chassis_ref(db) or "") + 1 :]
 
 
+@query
+def _obeys(db: Engine, chassis: str) -> bool:
+    """Whether a partner seems to obey the signal. Only its answer proves that."""
+    row = db.get(sb.Chassis, chassis)
+    return row is not None and runs_pyovn(row)
+
+
+def _obeying(db: Engine, chassis: str) -> Iterator[str]:
+    if _obeys(db, chassis):
+        yield chassis
+
+
+OBEYING = each((PARTNERS, _obeying))
+
+
+def has_claimed(db: Engine, chassis: str) -> bool:
+    """Whether a partner has one of this host's ports, by the southbound database."""
+    return any(chassis in HOLDERS(db, duty) for duty in db.items(DUTIES))
+
+
+def shows_life(db: Engine, chassis: str) -> bool:
+    return is_heard(db, chassis) or _partner(db, chassis).status is not None
+
+
 def _is_awaited(db: Engine, chassis: str) -> bool:
     """Whether a gateway that yields should give a partner time, as after a boot, or when a new group has it."""
-    row = db.get(sb.Chassis, chassis)
-    if not is_yielding(db) or row is None or not runs_pyovn(row):
+    if not is_yielding(db) or not _obeys(db, chassis):
         return False
     partner = _partner(db, chassis)
     return partner.is_new and (partner.status is None or not is_alive(db, chassis))
@@ -87,7 +112,7 @@ AWAITED = each((SUCCESSORS, _awaited))
 
 
 def _gains(db: Engine, duty: Duty) -> Iterator[Uplink]:
-    failed = [uplink for uplink in _own(db).failed if uplink.network in duty.networks]
+    failed = [uplink for uplink in own_state(db).failed if uplink.network in duty.networks]
     if not failed:
         return
     for chassis in _standbys(db, duty):
@@ -115,7 +140,7 @@ def obstacle_of(db: Engine, duty: Duty) -> str:
     status = _partner(db, successor).status
     if status is not None:
         return _weakness(db, duty, name_of(db, successor), status)
-    if _is_awaited(db, successor) or _is_restarting(db, duty, successor):
+    if _is_awaited(db, successor) or _is_excused(db, duty, successor):
         return ""
     return f"{name_of(db, successor)} does not answer, as its ovn-controller is stopped, upstream's, or before 26.3.12"
 
@@ -130,20 +155,23 @@ def _lack_of_successor(db: Engine, duty: Duty) -> str:
     return " and ".join(reasons) or "no other gateway of its group is registered"
 
 
-def _is_restarting(db: Engine, duty: Duty, successor: str) -> bool:
-    """Whether a silent successor still has the ports, and so their flows. A controller that ignores the signal would
-    release them.
+def _is_excused(db: Engine, duty: Duty, successor: str) -> bool:
+    """Whether a successor that does not answer is busy with the takeover, or restarts its controller.
 
-    Without the southbound database, they are still shown on this host.
+    In a restart it still has the ports, and so their flows, while a controller that ignores the signal would release
+    them. Without the southbound database, they are still shown on this host.
     """
-    if not is_yielding(db) or _partner(db, successor).contact is not Contact.SILENT:
+    contact = _partner(db, successor).contact
+    if not is_yielding(db) or contact is Contact.LOST:
         return False
+    if contact is Contact.BUSY and _obeys(db, successor):
+        return True
     return set(HOLDERS(db, duty)) <= {successor, chassis_ref(db)}
 
 
 def _weakness(db: Engine, duty: Duty, name: str, theirs: Status) -> str:
     """The way in which a successor is worse off than this host; empty if there is none."""
-    own = _own(db)
+    own = own_state(db)
     for uplink, health in theirs.uplinks:
         if uplink.network in duty.networks and _is_worse(db, health, own.status.health(uplink)):
             return f"on {name}, {failure_of(uplink)}"

@@ -6,12 +6,12 @@ from collections import deque
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.gateway.duties import NETWORKS
+from pyovn.controller.gateway.duties import BRIDGELESS, NETWORKS
 from pyovn.controller.gateway.probes import Probe, is_from_own_router, plugs_of, source_mac
 from pyovn.controller.gateway.settings import NextHop, next_hops
 from pyovn.controller.gateway.status import Health, Uplink
 from pyovn.controller.host.patch import bridge_of
-from pyovn.controller.host.settings import bridge_mappings, is_on
+from pyovn.controller.host.settings import bridge_mappings, is_on, may_yield
 from pyovn.controller.pinctrl.request import Request
 from pyovn.core.machine import NEVER
 from pyovn.openflow.message import PacketOut
@@ -82,6 +82,8 @@ class Carrier:
         self._changed_at = -NEVER
         self._losses: deque[float] = deque(maxlen=FLAPS)
         self._flaps_until = -NEVER
+        self.is_proven = False
+        """Whether the carrier has been up since this gateway has started, or was last away."""
 
     def note(self, now: float, *, is_present: bool) -> None:
         if is_present == self._is_present:
@@ -117,16 +119,16 @@ class Uplinks:
         self._carriers: dict[str, Carrier] = {}
         self._probes: dict[NextHop, Probe] = {}
 
-    def follow(self, now: float) -> list[PacketOut]:
-        """Read the carriers; returns the probes that are due."""
-        self._follow_carriers(now)
+    def follow(self, now: float, *, is_away: bool) -> list[PacketOut]:
+        """Read the carriers; returns the probes that are due. A gateway is away while it is drained or cut off."""
+        self._follow_carriers(now, is_away=is_away)
         self._follow_next_hops()
         packets: list[PacketOut] = []
         for probe in self._probes.values():
             packets += probe.tick(now)
         return packets
 
-    def _follow_carriers(self, now: float) -> None:
+    def _follow_carriers(self, now: float, *, is_away: bool) -> None:
         gained, lost = self._db.take(NETWORKS)
         for network in lost:
             del self._carriers[network]
@@ -136,6 +138,8 @@ class Uplinks:
             is_present = has_carrier(self._db, network)
             if is_present is not None:
                 carrier.note(now, is_present=is_present)
+            is_up = bool(is_present) and carrier.health(now) is Health.UP
+            carrier.is_proven = is_up or (carrier.is_proven and not is_away)
 
     def _follow_next_hops(self) -> None:
         known, self._probes = self._probes, {}
@@ -173,11 +177,22 @@ class Uplinks:
         return tuple(network for network in sorted(self._carriers) if not cards_of(self._db, network))
 
     def is_watched(self, uplink: Uplink) -> bool:
-        """Whether the uplink's failure is a reason to yield. The others only count against a successor."""
+        """Whether the uplink's failure is a reason to yield. The others only count against a successor.
+
+        A network that this host cannot have been serving needs no setting: it has no bridge, or no carrier yet.
+        """
+        if self.is_watched_by_setting(uplink):
+            return True
+        is_unproven = self._is_mapped(uplink.network) and not self._carriers[uplink.network].is_proven
+        return may_yield(self._db) and (is_unproven or uplink.network in self._db.items(BRIDGELESS))
+
+    def is_watched_by_setting(self, uplink: Uplink) -> bool:
         if uplink.next_hop:
             return True
-        is_mapped = uplink.network in dict(bridge_mappings(self._db))
-        return is_mapped and is_on(self._db, HostIds.ovn_uplink_failover)
+        return self._is_mapped(uplink.network) and is_on(self._db, HostIds.ovn_uplink_failover)
+
+    def _is_mapped(self, network: str) -> bool:
+        return network in dict(bridge_mappings(self._db))
 
     def due(self, now: float) -> float:
         carriers = (carrier.due(now) for carrier in self._carriers.values())

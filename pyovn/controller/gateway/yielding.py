@@ -1,26 +1,33 @@
 """Decides when this gateway yields, and when it returns.
 
-A gateway that has a reason and no obstacle first tells its successors that it intends to yield, and waits for their
-answers. If two gateways would yield to each other, at least one of them learns that, and the one whose name sorts first
-goes ahead.
-
-With `ovn-copy-connections`, the planned moves also wait for the copies: a drain until the successors have them, and a
-return until this gateway has them. So a gateway that has booted or was cut off yields at first. A failure never waits.
+In each turn, `Gateway` gathers the `Situation`, and takes the steps that the table in `stages.py` has for it.
 """
 
 from __future__ import annotations
 
 import logging
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
-from pyovn.controller.binding.ha import SESSIONS, PeerState, is_yielding, peer_state
+from pyovn.controller.binding.ha import SESSIONS, PeerState, is_heard, is_yielding, peer_state
 from pyovn.controller.facts import COPYING, GATEWAY, Copying, LastingOutage, Yielding, process, store
-from pyovn.controller.gateway.duties import PARTNERS
+from pyovn.controller.gateway.causes import Causes
+from pyovn.controller.gateway.duties import DUTIES
 from pyovn.controller.gateway.exchange import SILENCE_S, Exchange, Partner
 from pyovn.controller.gateway.report import Trouble
-from pyovn.controller.gateway.settings import is_in_use, next_hops
-from pyovn.controller.gateway.status import MAX_UNREACHED, Health, Stage, Status, Uplink, checksum
-from pyovn.controller.gateway.succession import AWAITED, GAINS, OBSTACLES, OWN, SUCCESSORS, Own, name_of
+from pyovn.controller.gateway.stages import COPIES_S, REUNION_S, YIELDING, Situation, Stage, is_overdue, next_stage
+from pyovn.controller.gateway.status import MAX_UNREACHED, Health, Stance, Status, Uplink, checksum
+from pyovn.controller.gateway.succession import (
+    AWAITED,
+    OBEYING,
+    OBSTACLES,
+    OWN,
+    SUCCESSORS,
+    Own,
+    has_claimed,
+    name_of,
+    own_state,
+    shows_life,
+)
 from pyovn.controller.gateway.uplinks import Uplinks
 from pyovn.controller.host.grace import is_uncompiled
 from pyovn.controller.host.settings import chassis_name, is_on, may_yield
@@ -33,29 +40,23 @@ from pyovn.schemas.vswitch_settings import BFDConfig, HostIds
 
 log = logging.getLogger("binding")
 
-STABLE_S = 30.0
-"""A gateway returns when its uplinks have been up for this long. A port of a physical switch may need that time to
-start forwarding.
-"""
 DATABASE_S = 30.0
 """How long the southbound database must be lost or back, before gateways compare that. They reconnect at different
 times.
 """
 
 
-COPIES_S = 60.0
-"""The longest wait for copies of connections."""
+class _Session(NamedTuple):
+    state: PeerState
+    is_heard: bool
 
 
-def _state_of(db: Engine, chassis: str) -> list[PeerState]:
-    return [peer_state(db, chassis)]
+def _session(db: Engine, chassis: str) -> list[_Session]:
+    return [_Session(peer_state(db, chassis), is_heard(db, chassis))]
 
 
-_SESSION_STATES = each((SESSIONS, _state_of))
-
-
-def _watches_uplinks(db: Engine) -> bool:
-    return is_on(db, HostIds.ovn_uplink_failover) or bool(next_hops(db))
+_SESSIONS = each((SESSIONS, _session))
+"""The different states that this host's BFD sessions have."""
 
 
 class Copies(Protocol):
@@ -68,48 +69,58 @@ class Copies(Protocol):
     def owes_copies(self) -> bool: ...
 
 
+class _Lasting:
+    """A condition, and the time of its last change."""
+
+    def __init__(self, *, holds: bool) -> None:
+        self.holds = holds
+        self.since = 0.0
+
+    def note(self, now: float, *, holds: bool) -> None:
+        if holds != self.holds:
+            self.holds = holds
+            self.since = now
+
+
 class Gateway:
-    """Keeps the facts `Yielding` and `Trouble`."""
+    """Keeps the facts `Yielding`, `Own` and `Trouble`."""
 
     def __init__(self, db: Engine, copies: Copies) -> None:
         self._db = db
         self._copies = copies
-        self._waits_since = NEVER
-        """The time since which only the copies of connections keep this host from yielding or from returning."""
-        self._is_waiting = False
         self.uplinks = Uplinks(db)
         self.exchange = Exchange(db, first_serial=process(db).startup_ms)
-        self._stage = Stage.SERVES
-        self._causes: dict[Uplink, float] = {}
-        """The uplinks because of which this host yields, each with the time at which it will have been stable."""
-        self._holds_until = 0.0
-        """The end of a wait for uplinks that may have been the causes of the previous process."""
-        self._troubled_since = NEVER
-        self._has_resumed = False
-        self._is_active = False
+        self._causes = Causes(db)
+        self._database = _Lasting(holds=True)
+        self._troubled = _Lasting(holds=False)
+
+        self._stage = Stage.STARTS
+        self._entered_at = 0.0
+        self._was_last = False
+        """Whether all partners seemed to be off when this gateway was cut off. It then need not wait for them."""
         self.has_flows = False
         """Whether the switch has had all flows in its present session."""
-        self._is_connected = True
-        self._connection_changed_at = 0.0
+        self.restarts_until = 0.0
+        """Until this time, the gateway yields for a restart of its daemons, as in a drain."""
 
     def resume(self, now: float) -> None:
         """Go on where the previous process has stopped, before this one changes any BFD session.
 
         After a boot, the very first packet of each session must carry the signal, or the other hosts would send here.
         """
-        if self._has_resumed:
+        if self._stage is not Stage.STARTS:
             return
-        self._has_resumed = True
         db = self._db
         if not may_yield(db):
+            self._enter(Stage.IDLE, now)
             return
         interfaces = list(filter(None, (db.get(vswitch.Interface, ref) for ref in db.every(vswitch.Interface))))
         has_signal = any(BFDConfig.cpath_down(row.bfd) for row in interfaces)
         has_session = any(row.bfd_status.get("state") == "up" for row in interfaces)
-        if has_signal and not self._is_drained and _watches_uplinks(db):
-            self._holds_until = now + STABLE_S
-        if has_signal or (not has_session and (self._is_drained or self._copies_connections)):
-            self._enter(Stage.YIELDS)
+        if has_signal and not self._is_drained:
+            self._causes.inherit(now)
+        is_cut_off = has_signal or (not has_session and self._may_be_replaced)
+        self._enter(Stage.CUT_OFF if is_cut_off else Stage.IDLE, now)
 
     def note_flows(self, *, is_connected: bool, are_installed: bool) -> None:
         """Learn whether the switch is connected, and has all flows. This host speaks only after it has had both."""
@@ -120,118 +131,125 @@ class Gateway:
     def follow(self, now: float, *, has_database: bool) -> list[PacketOut]:
         """Bring the facts up to date; returns the frames to send."""
         db = self._db
-        if has_database != self._is_connected:
-            self._is_connected = has_database
-            self._connection_changed_at = now
-        was_active, self._is_active = self._is_active, is_in_use(db)
-        if not (was_active or self._is_active):
+        self._database.note(now, holds=has_database)
+        if self._stage is Stage.IDLE and not self._is_needed(now):
             return []
 
-        packets = self.uplinks.follow(now)
+        packets = self.uplinks.follow(now, is_away=self._is_drained or self._stage is Stage.CUT_OFF)
         health = self.uplinks.health(now)
         watched = {uplink: state for uplink, state in health.items() if self.uplinks.is_watched(uplink)}
-        own = self._describe(health, watched, now)
-        store(db, Own, OWN, own)
-        sessions = db.items(_SESSION_STATES)
-        can_hear = self.has_flows and PeerState.UP in sessions
-        self.exchange.follow(now, can_hear=can_hear)
-        if self._copies_connections and db.items(PARTNERS) and set(sessions) == {PeerState.DOWN}:
-            # The other gateways take the ports of a host that is cut off, and it must not draw them back unprepared.
-            self._enter(Stage.YIELDS)
-        if not can_hear:
-            self._waits_since = NEVER
+        store(db, Own, OWN, self._describe(health, watched, now))
+        self.exchange.follow(now, can_hear=self._can_hear)
+        self._causes.follow(watched, now)
 
-        is_troubled = self._is_drained or is_yielding(db) or any(state is not Health.UP for state in watched.values())
-        if is_troubled:
-            self._troubled_since = min(self._troubled_since, now)
-            self._follow_causes(watched, now)
-            self._decide(now)
-        else:
-            self._troubled_since = NEVER
-            self._enter(Stage.SERVES)
-        store(db, Trouble, GATEWAY, self._trouble(own, now))
+        self._advance(now)
 
-        frames = list(self.exchange.tell(replace(own.status, stage=self._stage), now, asks=is_troubled))
+        has_bad_uplink = any(state is not Health.UP for state in watched.values())
+        is_troubled = self.is_in_maintenance(now) or is_yielding(db) or has_bad_uplink
+        self._troubled.note(now, holds=is_troubled)
+        store(db, Trouble, GATEWAY, self._trouble(now))
+        frames = list(self.exchange.tell(self._status, now, asks=is_troubled))
         return packets + frames if self.has_flows else packets
 
     def due(self, now: float) -> float:
         """The next timer. A gateway in trouble keeps asking its partners, so its longer waits need none."""
-        at = min(self.uplinks.due(now), self.exchange.due())
-        return at if at > now else NEVER
+        reunion = self._entered_at + REUNION_S if self._stage is Stage.RETURNS else NEVER
+        return min((at for at in (self.uplinks.due(now), self.exchange.due(), reunion) if at > now), default=NEVER)
+
+    def is_in_maintenance(self, now: float) -> bool:
+        """Whether the gateway is drained, or has handed over for a restart."""
+        return self._is_drained or now < self.restarts_until
+
+    # The steps
+
+    def _advance(self, now: float) -> None:
+        """Take all steps that are due. Each may change the situation: a gateway that yields has fewer obstacles."""
+        passed = {self._stage}
+        while True:
+            situation = self._situation(now)
+            stage = next_stage(self._stage, situation)
+            if stage is None or stage in passed:
+                return
+            if self._stage in (Stage.PREPARES, Stage.RETURNS) and is_overdue(situation):
+                log.warning("the copies of connections have not arrived within %.0f s, so some may break", COPIES_S)
+            passed.add(stage)
+            self._enter(stage, now)
+
+    def _enter(self, stage: Stage, now: float) -> None:
+        if self._stage in YIELDING and stage not in YIELDING:
+            log.info("this gateway no longer yields its ports")
+        if stage is Stage.CUT_OFF:
+            self._was_last = self._is_last
+        self._stage = stage
+        self._entered_at = now
+        store(self._db, Yielding, GATEWAY, Yielding() if stage in YIELDING else None)
+
+    # The conditions, which change nothing
+
+    def _situation(self, now: float) -> Situation:
+        db = self._db
+        states = {session.state for session in db.items(_SESSIONS)}
+        has_failure = self._causes.exist(now)
+        return Situation(
+            in_stage_s=now - self._entered_at,
+            is_needed=self._is_needed(now),
+            is_alone=states == {PeerState.DOWN} and not self._can_hear and self._may_be_replaced,
+            is_deaf=not self._can_hear and self._may_be_replaced,
+            has_reason=has_failure or self.is_in_maintenance(now),
+            has_obstacle=bool(db.items(OBSTACLES)),
+            owes_copies=self._stage is Stage.PREPARES and not has_failure and self._owes_copies,
+            is_agreed=all(map(self._agrees, db.items(SUCCESSORS))),
+            misses_partner=bool(db.items(AWAITED)) and not self._was_last,
+            is_unprepared=self._stage is Stage.RETURNS and self._is_unprepared,
+        )
 
     @property
     def _is_drained(self) -> bool:
         return is_on(self._db, HostIds.ovn_gateway_drain)
+
+    def _is_needed(self, now: float) -> bool:
+        return bool(self._db.items(DUTIES)) or self.is_in_maintenance(now)
+
+    @property
+    def _can_hear(self) -> bool:
+        return self.has_flows and any(session.is_heard for session in self._db.items(_SESSIONS))
+
+    @property
+    def _may_be_replaced(self) -> bool:
+        """Whether a gateway that obeys the signal may have this host's ports. A new Chassis row is in no group yet."""
+        db = self._db
+        return may_yield(db) and (bool(db.items(OBEYING)) or is_uncompiled(db))
+
+    @property
+    def _is_last(self) -> bool:
+        """Whether no partner has a port or has been reached lately. A new process knows only the former."""
+        db = self._db
+        for partner in db.items(OBEYING):
+            is_off = self._stage is Stage.STARTS or db.get(LastingOutage, name_of(db, partner)) is not None
+            if has_claimed(db, partner) or not is_off:
+                return False
+        return not is_uncompiled(db)
 
     @property
     def _copies_connections(self) -> bool:
         copying = self._db.get(Copying, COPYING)
         return is_on(self._db, HostIds.ovn_copy_connections) and not (copying and copying.obstacle)
 
-    def _describe(self, health: dict[Uplink, Health], watched: dict[Uplink, Health], now: float) -> Own:
-        """This host's status, without its stage."""
-        told = []
-        for uplink, state in sorted(health.items()):
-            if uplink.next_hop or state is not Health.UP:
-                told.append((uplink, state))
-        is_lasting = now >= self._connection_changed_at + DATABASE_S
-        unreached = sorted(self._db.every(LastingOutage))[:MAX_UNREACHED]
-        status = Status(
-            uplinks=tuple(told),
-            lacks_database=is_lasting and not self._is_connected,
-            unreached=tuple(map(checksum, unreached)),
-            without_cards=self.uplinks.without_cards(),
-        )
-        down = [uplink for uplink, state in sorted(watched.items()) if state is Health.DOWN]
-        # The next hops behind a lost carrier are no failures of their own.
-        failed = tuple(uplink for uplink in down if not uplink.next_hop or uplink.carrier not in down)
-        return Own(status, failed, has_database=is_lasting and self._is_connected)
+    @property
+    def _owes_copies(self) -> bool:
+        return self._copies_connections and self._copies.owes_copies
 
-    def _follow_causes(self, watched: dict[Uplink, Health], now: float) -> None:
-        """Note the uplinks that are worth yielding for, and forget those that are stable again."""
-        earlier = self._causes if is_yielding(self._db) else {}
-        self._causes = dict.fromkeys(self._db.items(GAINS), NEVER)
-        for uplink, stable_at in earlier.items():
-            if uplink not in watched:
-                continue
-            if watched[uplink] is not Health.UP:
-                self._causes[uplink] = NEVER
-            elif now < stable_at:
-                self._causes[uplink] = min(stable_at, now + STABLE_S)
-
-    def _decide(self, now: float) -> None:
+    @property
+    def _is_unprepared(self) -> bool:
         db = self._db
-        is_held = is_yielding(db) and _watches_uplinks(db) and now < self._holds_until
-        has_reason = self._is_drained or bool(self._causes) or is_held
-        self._is_waiting = self._waits_for_copies(now, has_reason=has_reason)
-        if db.items(OBSTACLES):
-            self._enter(Stage.SERVES)
-        elif self._is_waiting:
-            return
-        elif not has_reason:
-            self._enter(Stage.SERVES)
-        elif self._stage is Stage.SERVES:
-            self._enter(Stage.INTENDS)
-        elif self._stage is Stage.INTENDS and all(map(self._agrees, db.items(SUCCESSORS))):
-            self._enter(Stage.YIELDS)
-
-    def _waits_for_copies(self, now: float, *, has_reason: bool) -> bool:
-        """Whether a drain or a return is due, and should wait for the copies of connections."""
-        db = self._db
-        if is_yielding(db):
-            is_unclear = bool(db.items(AWAITED)) or is_uncompiled(db)
-            lacks_copies = not has_reason and (is_unclear or self._copies.awaits_copies)
-        else:
-            lacks_copies = self._is_drained and not self._causes and self._copies.owes_copies
-        if not (lacks_copies and self._copies_connections) or db.items(OBSTACLES):
-            self._waits_since = NEVER
+        if not may_yield(db):
             return False
-        self._waits_since = min(self._waits_since, now)
-        if now < self._waits_since + COPIES_S:
+        if is_uncompiled(db) or any(shows_life(db, chassis) for chassis in db.items(AWAITED)):
             return True
-        if self._is_waiting:
-            log.warning("the copies of connections have not arrived within %.0f s, so some may break", COPIES_S)
-        return False
+        has_living_successor = any(shows_life(db, chassis) for chassis in db.items(SUCCESSORS))
+        if has_living_successor and own_state(db).is_doubtful:
+            return True
+        return self._copies_connections and self._copies.awaits_copies
 
     def _agrees(self, successor: str) -> bool:
         """Whether a successor has heard of this host's intention, and does not itself yield first."""
@@ -239,26 +257,60 @@ class Gateway:
         if partner is None or partner.status is None:
             # Only a preferred gateway may be silent. It has the ports already.
             return True
-        if not self.exchange.is_heard_by(successor):
+        if not self.exchange.has_heard(successor, self._status):
             return False
-        if partner.status.stage is Stage.INTENDS:
+        if partner.status.stance is Stance.INTENDS:
             return (chassis_name(self._db) or "") < name_of(self._db, successor)
-        return partner.status.stage is Stage.SERVES
+        return partner.status.stance is Stance.SERVES
 
-    def _enter(self, stage: Stage) -> None:
-        if self._stage is Stage.YIELDS and stage is not Stage.YIELDS:
-            log.info("this gateway no longer yields its ports")
-            self._holds_until = 0.0
-        self._stage = stage
-        store(self._db, Yielding, GATEWAY, Yielding() if stage is Stage.YIELDS else None)
+    # The descriptions for the partners and for the user
 
-    def _trouble(self, own: Own, now: float) -> Trouble | None:
+    @property
+    def _status(self) -> Status:
+        stance = Stance.SERVES
+        if self._stage is Stage.INTENDS:
+            stance = Stance.INTENDS
+        elif self._stage in YIELDING:
+            stance = Stance.YIELDS
+        return replace(own_state(self._db).status, stance=stance)
+
+    def _describe(self, health: dict[Uplink, Health], watched: dict[Uplink, Health], now: float) -> Own:
+        """This host's status, without its stance."""
+        told = []
+        for uplink, state in sorted(health.items()):
+            if uplink.next_hop or state is not Health.UP:
+                told.append((uplink, state))
+        is_lasting = now >= self._database.since + DATABASE_S
+        unreached = sorted(self._db.every(LastingOutage))[:MAX_UNREACHED]
+        status = Status(
+            uplinks=tuple(told),
+            lacks_database=is_lasting and not self._database.holds,
+            unreached=tuple(map(checksum, unreached)),
+            without_cards=self.uplinks.without_cards(),
+        )
+        down = [uplink for uplink, state in sorted(watched.items()) if state is Health.DOWN]
+        # The next hops behind a lost carrier are no failures of their own.
+        failed = tuple(uplink for uplink in down if not uplink.next_hop or uplink.carrier not in down)
+        return Own(status, failed, is_lasting and self._database.holds, Health.DOUBTFUL in watched.values())
+
+    def _trouble(self, now: float) -> Trouble | None:
         """The state to report. A gateway that does not yield first gives its partners time to answer."""
-        if is_yielding(self._db):
-            dead = {uplink.network for uplink in own.failed}
-            recovering = tuple(uplink for uplink in sorted(self._causes) if uplink.network not in dead)
-            return Trouble(self._is_drained, own.failed, recovering, awaits_copies=self._is_waiting)
-        if now < self._troubled_since + SILENCE_S or not (self._is_drained or own.failed):
+        db = self._db
+        failed = own_state(db).failed
+        if self._stage in YIELDING:
+            return self._reasons_to_yield(failed, now)
+        # An uplink that no setting names is worth a report only if this gateway leaves its ports because of it.
+        failed = tuple(filter(self.uplinks.is_watched_by_setting, failed))
+        if now < self._troubled.since + SILENCE_S or not (self.is_in_maintenance(now) or failed):
             return None
-        obstacle = min(self._db.items(OBSTACLES), default="")
-        return Trouble(self._is_drained, own.failed, obstacle=obstacle)
+        return Trouble(self._is_drained, failed, obstacle=min(db.items(OBSTACLES), default=""))
+
+    def _reasons_to_yield(self, failed: tuple[Uplink, ...], now: float) -> Trouble | None:
+        has_failure = self._causes.exist(now)
+        has_lasting_reason = self._is_drained or has_failure
+        if not has_lasting_reason and (now < self.restarts_until or not self._db.items(DUTIES)):
+            return None
+        dead = {uplink.network for uplink in failed}
+        recovering = tuple(uplink for uplink in sorted(self._causes.stable_at) if uplink.network not in dead)
+        awaits_copies = not has_lasting_reason and self._copies_connections
+        return Trouble(self._is_drained, failed if has_lasting_reason else (), recovering, awaits_copies=awaits_copies)

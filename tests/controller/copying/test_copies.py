@@ -6,7 +6,7 @@ import pytest
 
 from pyovn.controller.copying import channel, items
 from pyovn.controller.copying.receiver import GRACE_S, LEASE_S, RENEWAL_S, RETRY_S
-from pyovn.controller.gateway.yielding import COPIES_S
+from pyovn.controller.gateway.stages import COPIES_S
 from pyovn.vswitch.sessions import dispatch
 from tests.controller.copying.traffic import COPY, LASTING_S, VIP, Traffic
 from tests.controller.gateway.site import FAILOVER, INBOUND, OUT, Site

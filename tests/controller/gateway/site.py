@@ -9,6 +9,7 @@ from pyovn.schemas import sb
 FAILOVER = "ovn-uplink-failover=true"
 PROBE = "ovn-uplink-probe=outside:172.16.0.1"
 DRAIN = "ovn-gateway-drain=true"
+COPY = "ovn-copy-connections=true"
 CARDS = {"outside": "eth1", "second": "eth2"}
 
 TOPOLOGY = """

@@ -1,9 +1,14 @@
 """Gateways whose uplinks fail, in the lab."""
 
+from functools import partial
+
 import pytest
 
+from pyovn.controller.gateway.exchange import PATIENCE_S
+from pyovn.controller.gateway.stages import REUNION_S
 from pyovn.schemas import sb
 from tests.controller.gateway.site import (
+    COPY,
     EAST_WEST,
     FAILOVER,
     HAIRPIN,
@@ -189,6 +194,90 @@ def test_router_stays_moved_through_a_restart_of_a_controller(host):
 
     assert site.lost(16, restart, OUT, INBOUND) == [0, 0]
     assert site.holder() == "gw2"
+
+
+def test_successor_that_is_busy_with_the_takeover_keeps_the_router():
+    site = Site(FAILOVER)
+    standby = site.net.nodes["gw2"].ovn_controller
+    site.net.cable("gw2", "delay=5ms")
+    before = site.claims()
+    site.link("down", "gw1")
+    while "has yielded its ports" not in site.log("gw1"):
+        site.net.wait(0.002)
+    standby.freeze()
+    site.net.wait(10)
+    standby.freeze(frozen=False)
+    site.net.wait(3)
+    assert (site.holder(), site.claims()) == ("gw2", before + 1)
+
+
+def test_gateway_does_not_take_its_own_pause_for_the_successors_silence():
+    site = Site()
+    site.net.must("gw1", "pyovn drain")
+    site.net.cable("gw2", "delay=5ms")
+    before = site.claims()
+    controller = site.net.nodes["gw1"].ovn_controller
+    controller.freeze()
+    site.net.wait(PATIENCE_S + 5)
+    controller.freeze(frozen=False)
+    site.net.wait(3)
+    assert site.claims() == before
+
+
+@pytest.mark.parametrize("setting", [FAILOVER, COPY])
+def test_gateway_without_a_bridge_mapping_leaves_the_router_to_its_standby(setting):
+    site = Site(setting)
+    mappings = site.net.host_setting("gw1", "ovn-bridge-mappings")
+    assert site.lost(3, lambda: site.set("ovn-bridge-mappings=", "gw1"), OUT)[0] <= FAILOVER_S
+    assert "because the physical network outside has no bridge" in site.log("gw1")
+
+    site.net.stop("gw1")
+    assert site.lost(8, lambda: site.net.start("gw1"), OUT, INBOUND) == [0, 0]
+    site.set(f"ovn-bridge-mappings={mappings}", "gw1")
+    site.net.wait(35)
+    assert site.holder() == "gw1"
+
+
+def test_gateway_needs_only_one_segment_of_a_switch():
+    site = Site(COPY)
+    site.nbctl("lsp-add-localnet-port outside elsewhere other")
+    site.net.must("gw2", "ovs-vsctl add-br br-other")
+    site.set(f"ovn-bridge-mappings={site.net.host_setting('gw2', 'ovn-bridge-mappings')},other:br-other", "gw2")
+    site.net.wait(5)
+    assert site.holder() == "gw1"
+
+
+def test_gateway_that_starts_without_a_carrier_leaves_the_router_until_it_has_one():
+    site = Site(COPY)
+    site.net.stop("gw1")
+    site.net.wait(5)
+
+    def boot():
+        site.net.start("gw1")
+        site.link("down", "gw1")
+
+    assert site.lost(8, boot, OUT, INBOUND) == [0, 0]
+    assert max(site.lost(5, lambda: site.link("up", "gw1"), OUT, INBOUND)) <= MOVE_S
+    assert site.holder() == "gw1"
+
+
+@pytest.mark.parametrize(
+    ("event", "partner_off_s", "wait_s"), [("boot", 10, 0), ("reconnection", 10, 0), ("reconnection", 0, REUNION_S)]
+)
+def test_last_gateway_waits_only_for_a_partner_that_may_have_its_ports(event, partner_off_s, wait_s):
+    def outage_s(*settings):
+        site = Site(*settings, db1="c1")
+        site.net.stop("gw2")
+        site.net.wait(partner_off_s)
+        if event == "boot":
+            site.net.stop("gw1")
+        else:
+            site.net.cable("gw1", "down")
+        site.net.wait(10)
+        repair = partial(site.net.start, "gw1") if event == "boot" else partial(site.net.cable, "gw1", "up")
+        return site.lost(10, repair, OUT)[0]
+
+    assert outage_s(COPY) <= outage_s("ovn-copy-connections=false") + wait_s + MOVE_S
 
 
 def test_gateway_does_not_yield_to_a_stopped_controller():

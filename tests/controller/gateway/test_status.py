@@ -5,11 +5,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pyovn.controller.gateway.settings import MAX_NEXT_HOPS
-from pyovn.controller.gateway.status import MAX_UNREACHED, Health, Message, Stage, Status, Uplink, build, parse
+from pyovn.controller.gateway.status import MAX_UNREACHED, Health, Message, Stance, Status, Uplink, build, parse
 
 OUTSIDE = Uplink("outside")
 ROUTER = Uplink("outside", "172.16.0.1")
-MESSAGE = Message(7, 3, True, Status(Stage.INTENDS, ((ROUTER, Health.DOUBTFUL),), True, (9,)))
+MESSAGE = Message(7, 3, True, Status(Stance.INTENDS, ((ROUTER, Health.DOUBTFUL),), True, (9,)))
 FRAME_OF_26_3_12 = bytes.fromhex(
     "0a00000000010a000000000288b5010021940703c39501919292a76f757473696465aa3137322e31362e302e3101c3910990"
 )
@@ -39,7 +39,7 @@ def test_damaged_frame_is_refused_or_gives_a_valid_message(at, inserted, removed
 
 def test_largest_usual_status_fits_into_a_tunnel():
     next_hops = [Uplink("provider-network", f"2001:db8:1234:5678::{number}") for number in range(MAX_NEXT_HOPS)]
-    status = Status(Stage.YIELDS, tuple((hop, Health.UP) for hop in next_hops), True, (2**32 - 1,) * MAX_UNREACHED)
+    status = Status(Stance.YIELDS, tuple((hop, Health.UP) for hop in next_hops), True, (2**32 - 1,) * MAX_UNREACHED)
     assert len(build(Message(2**41, 2**41, True, status))) <= 1280
 
 
