@@ -1,8 +1,12 @@
 """Probes the next hops in `ovn-uplink-probe` with ARP requests and neighbor solicitations.
 
 A probe leaves by the patch port of a localnet port, like the routers' packets, but has a MAC address of its own. So a
-standby can probe too, without drawing the routers' traffic. An ARP request has the source 0.0.0.0. A solicitation has a
-link-local source, because one from `::` would make a starting router give up its address.
+standby can probe too, without drawing the routers' traffic.
+
+A starting next hop gives up its address if it sees another machine's check for duplicates: a solicitation from `::`, or
+an ARP request from 0.0.0.0 (RFC 5227 2.1.1). So the probes have link-local sources. Some next hops, such as Linux with
+`rp_filter`, ignore an ARP request from outside their subnet. These get one from 0.0.0.0 with the hardware type of
+IEEE 802 (RFC 1042). Their kernels answer that, while the programs that check for duplicates read only Ethernet's type.
 """
 
 from __future__ import annotations
@@ -16,7 +20,7 @@ from pyovn.controller.gateway.settings import NextHop, next_hops
 from pyovn.controller.gateway.status import Health
 from pyovn.controller.host.settings import chassis_name
 from pyovn.controller.physical.ports import Plug, plug_of, untagged
-from pyovn.controller.pinctrl.frame import ARP, ethernet_type, parse_ip
+from pyovn.controller.pinctrl.frame import ARP, IPV6, ethernet_type, parse_ip
 from pyovn.controller.pinctrl.neighbors import ADVERT, ask, ask_directly
 from pyovn.controller.rule import Rule
 from pyovn.controller.tables import OFTable
@@ -39,9 +43,16 @@ SETTLING_S = 2.0
 """How long a next hop that has returned stays doubtful. By then all gateways have noticed its return."""
 MAX_PLUGS = 4
 """The number of VLANs in which a next hop is probed, if it is in no router port's subnet."""
+FORGETS_AFTER = 1200
+"""After this many missed probes, which take ten minutes, the next hop may have been replaced by another kind."""
 PRIORITY = 200
-ARP_REPLY = b"\0\x01\x08\0\x06\x04\0\x02"
+LINK_LOCAL = 0xA9FEFF00
+"""169.254.255.0/24, from which no machine may choose its address (RFC 3927 2.1)."""
+ETHERNET, IEEE_802 = b"\0\x01", b"\0\x06"
+ARP_REPLY = b"\x08\0\x06\x04\0\x02"
+"""The fixed fields after the hardware type."""
 ICMPV6 = 58
+ANSWERS = {4: {"eth_type": ARP}, 6: {"eth_type": IPV6, "nw_proto": ICMPV6}}
 TO_CONTROLLER = Controller(userdata=Opcode.UPLINK_PROBE.to_bytes(4, "big") + bytes(4))
 
 
@@ -94,7 +105,8 @@ def answer_rules(db: Engine, _: str) -> Iterator[Rule]:
     for next_hop in next_hops(db):
         for plug in plugs_of(db, next_hop):
             wire, untag = untagged(plug)
-            match = Match.of({**wire, "eth_dst": source_mac(db, next_hop.network)})
+            kind = ANSWERS[next_hop.address.version]
+            match = Match.of({**wire, **kind, "eth_dst": source_mac(db, next_hop.network)})
             yield Rule(OFTable.PHYSICAL_TO_LOGICAL, PRIORITY, match, (*untag, TO_CONTROLLER))
 
 
@@ -119,7 +131,7 @@ def is_from_own_router(db: Engine, frame: bytes) -> bool:
 def answering_address(frame: bytes) -> IpAddress | None:
     """The address for which an ARP reply or a neighbor advertisement answers; None for any other frame."""
     if ethernet_type(frame) == ARP:
-        is_reply = len(frame) >= 42 and frame[14:22] == ARP_REPLY
+        is_reply = len(frame) >= 42 and frame[14:16] in (ETHERNET, IEEE_802) and frame[16:22] == ARP_REPLY
         return IpAddress(4, int.from_bytes(frame[28:32]), 32) if is_reply else None
     ip = parse_ip(frame)
     if ip is None or ip.version != 6 or ip.protocol != ICMPV6 or ip.end - ip.data < 24 or frame[ip.data] != ADVERT:
@@ -144,6 +156,8 @@ class Probe:
         self._is_waiting = False
         self._neighbor: int | None = None
         """The MAC address that has answered the latest probe."""
+        self._takes_link_local: bool | None = None
+        """Whether the next hop answers an ARP request from a link-local address; None until it has answered any."""
         self._settles_at: float | None = None
         """The time from which the next hop is up; None while it does not answer."""
 
@@ -158,6 +172,8 @@ class Probe:
         """Handle a frame from the physical network; returns whether it answers this probe."""
         if int.from_bytes(frame[:6]) != self.mac or answering_address(frame) != self.next_hop.address:
             return False
+        if ethernet_type(frame) == ARP and not self._takes_link_local:
+            self._takes_link_local = int.from_bytes(frame[38:42]) == self._link_local
         if self._is_waiting:
             self.sends_at += INTERVAL_S - RETRY_S
         if self._settles_at is None:
@@ -180,15 +196,32 @@ class Probe:
             self._misses += 1
             self._neighbor = None
             self._settles_at = None
+        if self._misses == FORGETS_AFTER:
+            self._takes_link_local = None
         self._is_waiting = True
-        frame = self._frame()
-        for plug in self.plugs:
-            yield PacketOut(frame, (*plug.tagging, Output(plug.ofport)), CONTROLLER)
+        for frame in self._frames():
+            for plug in self.plugs:
+                yield PacketOut(frame, (*plug.tagging, Output(plug.ofport)), CONTROLLER)
 
-    def _frame(self) -> bytes:
+    @property
+    def _link_local(self) -> int:
+        return LINK_LOCAL + 1 + self.mac % 254
+
+    def _frames(self) -> Iterator[bytes]:
+        """The kind of probe that the next hop has answered. Until then, both kinds after the first miss."""
+        if self.next_hop.address.version == 6:
+            yield self._question((6, link_local(self.mac)))
+            return
+        is_unknown = self._takes_link_local is None
+        if is_unknown or self._takes_link_local:
+            yield self._question((4, self._link_local))
+        if self._takes_link_local is False or (is_unknown and self._misses):
+            frame = self._question((4, 0))
+            yield frame[:14] + IEEE_802 + frame[16:]
+
+    def _question(self, source: tuple[int, int]) -> bytes:
         """A unicast while the next hop answers, so that the other machines on the network are not bothered."""
         address = self.next_hop.address
-        source = (4, 0) if address.version == 4 else (6, link_local(self.mac))
         target = (address.version, address.number)
         if self._neighbor is None:
             return ask(self.mac, source, target)
