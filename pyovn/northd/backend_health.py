@@ -5,7 +5,8 @@ waits for it while another backend of its VIP is online. Otherwise it is used, s
 southbound database drops nothing.
 
 A dead host cannot report that its backends have failed. With `avoid_dead_hosts`, they are left out as long as their VIP
-has another backend in use. Their Service_Monitor rows stay as they are, because `status` belongs to that host.
+has another backend in use. Their Service_Monitor rows get a mark meanwhile. When the host returns, their results are
+cleared together with the mark, so that they wait for a new one.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from pyovn.northd.vips import Endpoint, Vip
 from pyovn.query import Engine, query
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions, LoadBalancerOptions
+from pyovn.schemas.sb_settings import MonitorOptions
 
 ONLINE = "online"
 
@@ -155,11 +157,23 @@ def monitor_of(db: Engine, target: Probed) -> sb.ServiceMonitor | None:
     return None
 
 
+def avoided_host(db: Engine, port: str) -> str:
+    """The name of a logical port's host, if that is dead and `avoid_dead_hosts` is on; otherwise empty."""
+    return dead_host_of(db, port) if is_on(db, GlobalOptions.avoid_dead_hosts) else ""
+
+
+def is_outdated(db: Engine, row: sb.ServiceMonitor) -> bool:
+    """Whether a backend is online by a check from before the death of its host, and is now on a living one."""
+    if row.status != ONLINE or MonitorOptions.dead_host not in row.options:
+        return False
+    return is_on(db, GlobalOptions.avoid_dead_hosts) and not dead_host_of(db, row.logical_port)
+
+
 @query
 def status(db: Engine, target: Probed) -> str | None:
-    """The result of the last probe; None if there is none yet."""
+    """The result of the last probe; None if there is no valid one yet."""
     row = monitor_of(db, target)
-    return row.status if row else None
+    return row.status if row and not is_outdated(db, row) else None
 
 
 def available_backends(db: Engine, balancer: Balancer, vip: Vip) -> str:

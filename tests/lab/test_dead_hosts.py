@@ -95,6 +95,21 @@ def test_connections_avoid_a_dead_host_until_it_returns():
 
 
 @pytest.mark.ci_only
+def test_backend_of_a_returning_host_waits_for_a_new_check():
+    cloud = Cloud()
+    cloud.net.stop("c1")
+    cloud.net.cable("server-c1", "loss=100%")
+    cloud.net.wait(10)
+    cloud.net.start("c1")
+    for _ in range(25):
+        cloud.net.wait(0.2)
+        assert set(cloud.replies("c3", "10.9.0.1")) == {"c2"}
+    cloud.net.cable("server-c1", "loss=0%")
+    cloud.net.wait(10)
+    assert set(cloud.replies("c3", "10.9.0.1")) == {"c1", "c2"}
+
+
+@pytest.mark.ci_only
 @pytest.mark.parametrize("computes_report", [True, False])
 def test_two_gateways_that_are_cut_off_remove_no_backend_of_the_other_hosts(computes_report):
     cloud = Cloud()

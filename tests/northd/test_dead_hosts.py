@@ -51,6 +51,9 @@ class Cloud(Pair):
         for row in self.southbound(sb.PortBinding):
             if not row.type:
                 self.bind(row.logical_port, row.logical_port.rpartition("-")[2])
+        self.pass_checks()
+
+    def pass_checks(self):
         for row in self.southbound(sb.ServiceMonitor):
             self.set_status(row.logical_port, "online")
 
@@ -133,6 +136,9 @@ def test_reports_decide_which_backends_are_out_of_use(case):
     assert cloud.out_of_use() == expected
     assert not restart_differences(cloud)
     cloud.report(dict.fromkeys(reports, ""))
+    assert cloud.out_of_use() == expected, "the backends wait for a new check"
+    assert not restart_differences(cloud)
+    cloud.pass_checks()
     assert cloud.out_of_use() == set()
 
 
@@ -147,6 +153,7 @@ def test_host_that_has_applied_a_newer_nb_cfg_than_a_witness_is_alive():
     cloud.report(C1_IS_DEAD)
     for host, expected in (("gw1", {"c1"}), ("c1", set()), ("gw2", {"c1"})):
         cloud.commit_sb(Update(sb.ChassisPrivate, by_uuid(f"private-{host}"), {"nb_cfg": 1}))
+        cloud.pass_checks()
         assert cloud.out_of_use() == expected
 
 
@@ -155,6 +162,7 @@ def test_reports_of_evacuated_hosts_no_longer_count():
     cloud.report({"c1": "gw1", "c2": "gw1"})
     assert cloud.out_of_use() == {"gw1"}
     cloud.bind("c1", "c3")
+    cloud.pass_checks()
     assert cloud.out_of_use() == set()
 
 
@@ -174,6 +182,7 @@ def test_backend_that_has_moved_to_a_live_host_is_used_again():
     cloud = Cloud()
     cloud.report(C1_IS_DEAD)
     cloud.bind("c1", "c2")
+    cloud.pass_checks()
     assert cloud.out_of_use() == set()
 
 

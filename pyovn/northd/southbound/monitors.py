@@ -12,7 +12,9 @@ from pyovn.northd import topology
 from pyovn.northd.backend_health import (
     ONLINE,
     Probed,
+    avoided_host,
     check_of,
+    is_outdated,
     is_probed,
     monitor_mac,
     monitor_of,
@@ -42,6 +44,8 @@ def service_monitors(db: Engine, ref: str) -> Iterator[Wanted]:
         source = prober(db, lb, probe)
         options = {**check.options, MonitorOptions.az_name: probe.az} if probe.az else check.options
         key = probed_backend(lb, probe)
+        if not probe.az and (host := avoided_host(db, probe.logical_port)):
+            options = {**options, MonitorOptions.dead_host: host}
         yield wanted(
             sb.ServiceMonitor,
             tuple(key),
@@ -119,10 +123,12 @@ def function_monitor(db: Engine, ref: str) -> Iterator[Wanted]:
 def _where(db: Engine, probed: Probed, *ports: str) -> dict[str, Any]:
     """The Service_Monitor columns that depend on the ports' bindings: `chassis_name`, and `status`, which changes from
     online to offline if a port is down or the probed port has lost its chassis. A port stays `up` when the Chassis row
-    of its dead host is deleted.
+    of its dead host is deleted. An outdated `status` is cleared.
     """
     columns: dict[str, Any] = {}
     monitor = monitor_of(db, probed)
+    if monitor and is_outdated(db, monitor):
+        columns["status"] = None
     for ref in (ref for port in ports for ref in db.find(sb.PortBinding, "logical_port", port)):
         row = db.get(sb.PortBinding, ref)
         chassis = db.get(sb.Chassis, row.chassis) if row and row.chassis else None
