@@ -20,6 +20,7 @@ from pyovn.controller.host.settings import (
     transport_zones,
 )
 from pyovn.logical.features import FLUSH_LABELS, SAMPLE_REGISTERS
+from pyovn.logical.hosts import listed
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
 from pyovn.packet.address_list import canonical_ip
 from pyovn.query import Engine, index, query
@@ -92,6 +93,9 @@ def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
             ),
             HostIds.ovn_enable_lflow_cache: "true" if is_on(db, HostIds.ovn_enable_lflow_cache) else "false",
             HostIds.ovn_monitor_all: "true" if is_on(db, HostIds.ovn_monitor_all) else "false",
+            ChassisConfig.ovn_uplink_failover: "true" if is_on(db, HostIds.ovn_uplink_failover) else "false",
+            ChassisConfig.ovn_uplink_probe: ",".join(sorted(listed(setting(db, HostIds.ovn_uplink_probe)))),
+            ChassisConfig.ovn_copy_connections: "true" if is_on(db, HostIds.ovn_copy_connections) else "false",
         }.items()
     )
 

@@ -15,6 +15,7 @@ from pyovn.northd.problems import (
     dhcp,
     dynamic_routing,
     floating_ips,
+    gateway_settings,
     hosts,
     idle,
     invalid_addresses,
@@ -77,7 +78,7 @@ _UNLOGGED = (
 _LOGGED = [_with_rows(*part) for part in _MISTAKES]
 _OF_ROWS = [_with_rows(*part) for part in _UNLOGGED]
 _WARNINGS = [_with_rows(*part, is_warning=True) for part in (*idle.PARTS, *upstream.PARTS)]
-_OF_HOSTS = [_with_rows(*part) for part in hosts.PARTS]
+_OF_HOSTS = [_with_rows(*part) for part in (*hosts.PARTS, *gateway_settings.PARTS)]
 _OF_NEUTRON = [_with_rows(*part) for part in neutron.PARTS]
 _OF_BACKENDS = [_with_rows(*part) for part in dead_backends.PARTS]
 """In both collections: ovn-northd logs them, and `ovn-nbctl problems` gives the hosts' rows only to `SHOWN`."""

@@ -637,9 +637,12 @@ _HOSTS = {
     ),
     "gateway without its bridge": _case(
         f"node1# {SET}ovn-bridge-mappings=physnet1:br-gone",
-        "has no carrier",
+        "has no bridge",
         setup=WATCHED_UPLINK,
         then=f"node1# {SET}ovn-bridge-mappings=physnet1:br-ex; sleep 35",
+    ),
+    "gateways with different settings": _case(
+        f"node1# {SET}ovn-uplink-failover=true", "unlike that of node1", setup=TWO_GATEWAYS
     ),
     "silent next hop": _case(
         f"node1# {SET}ovn-uplink-probe=physnet1:172.16.0.99",
