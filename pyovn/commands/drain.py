@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from pyovn.catalogue.gateway_state import GatewayState
 from pyovn.commands.call import Call
@@ -34,10 +34,17 @@ def _drain(system: System, timeout_s: int) -> Outcome:
     before = read_state(system)
     system.run("ovs-vsctl", "--no-wait", "set", "Open_vSwitch", ".", f"external_ids:{HostIds.ovn_gateway_drain}=true")
 
+    state = await_move(system, timeout_s, _has_let_go) or before
+    is_empty = _has_let_go(state) and state.has_database and not (state.ports or state.moving_ports)
+    return Outcome(DONE if is_empty else UNFINISHED, state, list(_drain_report(before, state, is_empty=is_empty)))
+
+
+def await_move(system: System, timeout_s: int, has_let_go: Callable[[GatewayState], bool]) -> GatewayState | None:
+    """Wait until the ports have moved, or an obstacle lasts; returns the latest state."""
     blocked_since = None
-    state = before
+    state = None
     for state in states(system, timeout_s):
-        if _has_let_go(state) and is_settled(state):
+        if has_let_go(state) and is_settled(state):
             break
         if not state.is_blocked:
             blocked_since = None
@@ -45,9 +52,7 @@ def _drain(system: System, timeout_s: int) -> Outcome:
             blocked_since = system.now()
         elif system.now() >= blocked_since + BLOCKED_S:
             break
-
-    is_empty = _has_let_go(state) and state.has_database and not (state.ports or state.moving_ports)
-    return Outcome(DONE if is_empty else UNFINISHED, state, list(_drain_report(before, state, is_empty=is_empty)))
+    return state
 
 
 def _has_let_go(state: GatewayState) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.catalogue.gateway_state import GatewayState
 from pyovn.catalogue.host_facts import AwaitedCopies, RecoveringUplink
 from pyovn.commands.call import Call
 from pyovn.commands.gateway_wait import DONE, OPTIONS, UNFINISHED, Outcome, carry_out, is_settled, states
@@ -26,6 +27,12 @@ def run(call: Call) -> int:
     return carry_out(call, _undrain)
 
 
+def is_steady(state: GatewayState) -> bool:
+    """Whether the gateway has its ports, or yields for a reason that does not end by itself."""
+    returns_soon = any(isinstance(finding.fact, AwaitedCopies | RecoveringUplink) for finding in state.findings)
+    return state.has_flows and is_settled(state) and not returns_soon
+
+
 def _undrain(system: System, timeout_s: int) -> Outcome:
     system.run("ovs-vsctl", "--no-wait", "remove", "Open_vSwitch", ".", "external_ids", HostIds.ovn_gateway_drain)
     try:
@@ -34,8 +41,7 @@ def _undrain(system: System, timeout_s: int) -> Outcome:
         raise CannotCheck(f"{HostIds.ovn_gateway_drain} is removed, but {error}") from None
 
     for state in states(system, timeout_s):
-        returns_soon = any(isinstance(finding.fact, AwaitedCopies | RecoveringUplink) for finding in state.findings)
-        if not state.is_drained and state.has_flows and is_settled(state) and not returns_soon:
+        if not state.is_drained and is_steady(state):
             break
     if state.is_drained or not state.has_flows:
         return Outcome(UNFINISHED, state, ["ovn-controller has not followed the setting yet. Run `pyovn doctor`."])

@@ -21,6 +21,7 @@ from pyovn.core.management import (
     FLOWS_INSTALLED,
     FLOWS_STATUS,
     GATEWAY_STATUS,
+    HAND_OVER,
     CommandError,
     Commands,
 )
@@ -30,6 +31,8 @@ from pyovn.query import Engine
 from pyovn.schemas.vswitch_settings import HostIds
 
 log = logging.getLogger("main")
+
+MAX_HAND_OVER_S = 3600
 
 DUMPS: dict[str, Callable[[Engine], str]] = {
     "debug/dump-local-bindings": dumps.local_bindings,
@@ -56,6 +59,7 @@ def register(
     offer(CHASSIS_STATUS, lambda _: f"{chassis_status(machine, is_connected=is_connected())}\n")
     offer(FLOWS_STATUS, lambda _: f"{FLOWS_INSTALLED if machine.has_installed_flows else 'waiting'}\n")
     offer(GATEWAY_STATUS, lambda _: _gateway_status(machine))
+    offer(HAND_OVER, lambda words: _hand_over(machine, words), usage="SECONDS", min_args=1, max_args=1)
     offer(FLOW_COUNTS, lambda _: _flow_counts(machine))
     offer("ct-zone-list", lambda _: "".join(f"{name} {zone}\n" for name, zone in machine.zones.of.items()))
     offer(
@@ -77,8 +81,11 @@ def register(
 
 
 def _exit(machine: Controller, stop: Callable[[], None], words: Sequence[str]) -> str:
-    """Handle `exit`. Without `--restart`, remove the host from the network, unless its settings disable that."""
-    restart = "--restart" in words or not is_on(machine.db, HostIds.ovn_cleanup_on_exit)
+    """Handle `exit`. Without `--restart`, remove the host from the network, unless its settings disable that.
+
+    A gateway in maintenance comes back, and a cloud would reschedule its routers if its Chassis row disappeared.
+    """
+    restart = "--restart" in words or machine.is_in_maintenance or not is_on(machine.db, HostIds.ovn_cleanup_on_exit)
     log.info("Exiting ovn-controller, resource cleanup: %s", "False (--restart)" if restart else "True")
     if restart:
         stop()
@@ -108,6 +115,16 @@ def _gateway_status(machine: Controller) -> str:
         machine.db, machine.copier.state(), has_database=has_database, has_flows=machine.has_installed_flows
     )
     return gateway_state.encode(state)
+
+
+def _hand_over(machine: Controller, words: Sequence[str]) -> str:
+    seconds = whole_number(words[0], -1)
+    if seconds not in range(MAX_HAND_OVER_S + 1):
+        raise CommandError(f"{words[0]}: not a number of seconds from 0 to {MAX_HAND_OVER_S}")
+    if seconds and not machine.gateway.may_be_replaced:
+        raise CommandError("this host cannot yield to any other gateway")
+    machine.hand_over(seconds)
+    return ""
 
 
 def _recompute(machine: Controller) -> str:

@@ -40,6 +40,8 @@ FLOWS_STATUS, FLOWS_INSTALLED = "flows-status", "installed"
 """The command that reports whether the switch has all flows that ovn-controller wants, and the reply if it has."""
 GATEWAY_STATUS = "gateway-status"
 """The command that reports whether a gateway yields its ports (`catalogue/gateway_state.py`)."""
+HAND_OVER = "gateway-hand-over"
+"""The command that drains a gateway for the restart of its daemons."""
 STANDBY, NOT_ON_STANDBY = "bfd/standby", "not on standby"
 """The command that keeps a gateway on standby during its upgrade, and its reply at other times."""
 

@@ -116,6 +116,10 @@ _CONTROLLER = {
         "Print each OpenFlow table with the number of flows that it needs, or nothing while flows are being installed."
     ),
     "flows-status": "Print `installed` if the switch has confirmed all flows, or else `waiting`.",
+    "gateway-hand-over SECONDS": (
+        "Yield the gateway ports as in a drain, for this long or until the daemon restarts; 0 ends that. "
+        "`ovs-ctl restart` uses it."
+    ),
     "gateway-status": (
         "Print as JSON whether this gateway is drained or has yielded its ports, the reasons, and the ports that it "
         "serves."

@@ -172,7 +172,7 @@ class Control:
 
         if not self.switch or not service.pid_of(self.switch):
             raise ServiceError("ovs-vswitchd is not running")
-        handover = None if directory else standby.plan(self.settings["db-sock"])
+        handover = None if directory else standby.plan(self.switch, self.settings["db-sock"])
         say("Saving flows.")
         describe = partial(service.ask, self.switch, "bridge/dump-flows", patience_s=saved_flows.PATIENCE_S)
         saved_flows.save(self.place.run, Path(directory or self._saved), describe)
@@ -186,7 +186,9 @@ class Control:
         """
         if not self.switch or not service.pid_of(self.switch):
             raise ServiceError("ovs-vswitchd is not running")
-        if handover := standby.begin(self.switch, standby.plan(self.settings["db-sock"])):
+        if standby.drain():
+            standby.say_how_long()
+        elif handover := standby.begin(self.switch, standby.plan(self.switch, self.settings["db-sock"])):
             standby.confirm(self.switch, handover, self.settings["db-sock"])
         else:
             say("This host has no routers that a standby can take over.")
@@ -221,6 +223,7 @@ class Control:
                     closing(service.Preloaded(switch, is_supervised=bool(self.settings["supervised"])))
                 )
                 preloaded.await_loaded()
+            stack.enter_context(standby.drained())
             had_saved_flows = self._saved.exists()
             self._save_for_restart()
             with uninterrupted():

@@ -1,22 +1,62 @@
-"""Reads from the databases whether other gateways can serve this host's routers, and whether they do."""
+"""Finds out whether other gateways can serve this host's routers, and whether they do."""
 
 from __future__ import annotations
 
 import os
 import re
 from collections.abc import Collection
+from contextlib import closing, suppress
 from functools import cached_property
 
+from pyovn.catalogue.gateway_state import GatewayState
 from pyovn.command_io.local_system import LocalSystem
+from pyovn.commands.drain import await_move
+from pyovn.commands.gateway_wait import states
+from pyovn.commands.undrain import is_steady
+from pyovn.core.management import HAND_OVER
 from pyovn.diagnostics.tools.doctor.node import SWITCH, Node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.logical.hosts import GATEWAY_TYPES, Member, by_preference
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.vswitch_settings import PortIds
 
-__all__ = ["CannotCheck", "Gateways"]
+__all__ = ["CannotCheck", "Gateways", "await_return", "drain_for", "limit_drain"]
 
 TIMEOUT_S = 5
+REPLY_S = 30
+"""The time for a reply of an ovn-controller that is busy with many routers."""
+
+
+def limit_drain(seconds: int) -> bool:
+    """Let ovn-controller yield for this long from now; returns whether it is able to."""
+    with suppress(CannotCheck), closing(LocalSystem(REPLY_S)) as system:
+        system.ask("ovn-controller", HAND_OVER, str(seconds))
+        return True
+    return False
+
+
+def drain_for(seconds: int, timeout_s: int) -> bool:
+    """Drain this gateway for `seconds` after the move; returns whether it has yielded within the time-out."""
+    if not limit_drain(timeout_s + seconds):
+        return False
+    state = None
+    with suppress(CannotCheck), closing(LocalSystem(REPLY_S)) as system:
+        state = await_move(system, timeout_s, _has_let_go)
+    has_yielded = state is not None and state.is_yielding
+    limit_drain(seconds if has_yielded else 0)
+    return has_yielded
+
+
+def _has_let_go(state: GatewayState) -> bool:
+    return state.is_yielding and state.has_flows
+
+
+def await_return(timeout_s: int) -> None:
+    """Wait until a new ovn-controller has taken the ports back, unless it has a reason not to."""
+    with suppress(CannotCheck), closing(LocalSystem(REPLY_S)) as system:
+        for state in states(system, timeout_s):
+            if is_steady(state):
+                return
 
 
 class Gateways:

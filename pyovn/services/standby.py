@@ -1,14 +1,18 @@
 """Keeps a gateway on standby from the restart of its ovs-vswitchd until a new ovn-controller has installed its flows.
 
 Otherwise it would take its routers back between the two restarts of an upgrade, and then serve them without a
-controller. The switch carries out the standby (`bfd/standby`). It ends it by itself after a time limit, or when another
-gateway fails, so no command here has to complete. Nothing depends on the release of the old daemons, or on the daemons
-of other hosts.
+controller.
+
+If it can, the old ovn-controller drains the gateway before the restart, so that the connections move with the routers.
+Otherwise the new switch lets its BFD sessions claim to be down (`bfd/standby`). That depends neither on the release of
+the old daemons, nor on the daemons of other hosts. Both end after a time limit, or when another gateway fails, so no
+command here has to complete.
 """
 
 from __future__ import annotations
 
 import json
+import re
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -25,12 +29,15 @@ UNTIL_RESTART_S = 60
 """How long a gateway waits for the restart of its ovn-controller."""
 UNTIL_READY_S = 180
 """How long it then waits for the flows of the new one. This is less than the start timeout of the systemd unit."""
+DRAIN_S = 75
+"""How long a drain may take. It waits at most a minute for the copies of connections."""
 TAKEOVER_S = 5
 """How long the other gateways may take to claim the ports."""
 RELEASE_S = 10
 """How long the old ovn-controller may take to remove the flows of an active gateway."""
 STEP_S = 0.1
 FILE = "standby.json"
+_SIGNAL = re.compile(r"Concatenated Path Down: true.*Local Session State: up", re.DOTALL)
 
 
 class Handover(NamedTuple):
@@ -42,11 +49,52 @@ class Handover(NamedTuple):
     """The logical ports that they must claim."""
 
 
-def plan(db_sock: str) -> Handover | None:
-    """The handover, if this host is a gateway and each of its HA chassis groups has a healthy standby.
+def drain(seconds: int = UNTIL_RESTART_S) -> bool:
+    """Move the routers and their connections to the standbys for a time; returns whether that has worked."""
+    reach_packages()
+    from pyovn.services.gateways import drain_for
+
+    return drain_for(seconds, DRAIN_S)
+
+
+@contextmanager
+def drained() -> Iterator[None]:
+    """If possible, keep the gateway drained during the block, and then until its ovn-controller restarts."""
+    if not drain(UNTIL_READY_S):
+        yield
+        return
+    from pyovn.services.gateways import limit_drain
+
+    try:
+        yield
+    except ServiceError:
+        limit_drain(0)
+        raise
+    limit_drain(UNTIL_RESTART_S)
+    say_how_long()
+
+
+def say_how_long() -> None:
+    say(f"This gateway stays on standby until ovn-controller has restarted, or for {UNTIL_RESTART_S} s.")
+
+
+def _has_yielded(switch: Daemon) -> bool:
+    """Whether a working BFD session carries the signal of a gateway that yields."""
+    try:
+        sessions = service.ask(switch, "bfd/show").split("---- ")
+    except ServiceError:
+        return False
+    return any(_SIGNAL.search(session) for session in sessions)
+
+
+def plan(switch: Daemon, db_sock: str) -> Handover | None:
+    """The handover, if this host is a gateway that has not yielded, and each of its HA chassis groups has a healthy
+    standby.
 
     Call it while the switch runs.
     """
+    if _has_yielded(switch):
+        return None
     reach_packages()
     from pyovn.services.gateways import CannotCheck, Gateways
 
@@ -94,7 +142,7 @@ def confirm(switch: Daemon, handover: Handover, db_sock: str) -> None:
             # has started.
             with suppress(CannotCheck):
                 _await(lambda: _has_followed(gateways.ask_controller), RELEASE_S)
-            say(f"This gateway stays on standby until ovn-controller has restarted, or for {UNTIL_RESTART_S} s.")
+            say_how_long()
             return
     warn("No other gateway has taken over, so this one does not stay on standby.")
     _ask(switch, "0")
@@ -109,12 +157,22 @@ def _has_followed(ask: Callable[[str], str]) -> bool:
 @contextmanager
 def until_ready(switch: Daemon, controller: Daemon) -> Iterator[None]:
     """If the gateway is on standby, keep it so while the block starts ovn-controller, and then until that has installed
-    its flows.
+    its flows. Then wait for the routers, so that the next gateway can be restarted.
     """
     is_on_standby = _ask(switch, str(UNTIL_READY_S))
+    has_yielded = _has_yielded(switch)
     yield
-    if not is_on_standby or not _ask(switch):
-        return
+    ends_at = time.monotonic() + UNTIL_READY_S
+    if is_on_standby and _ask(switch):
+        _end_when_ready(switch, controller)
+    if has_yielded or (is_on_standby and not _ask(switch)):
+        reach_packages()
+        from pyovn.services.gateways import await_return
+
+        await_return(int(ends_at - time.monotonic()))
+
+
+def _end_when_ready(switch: Daemon, controller: Daemon) -> None:
     say("Waiting for the flows, before this gateway leaves standby.")
 
     def is_ready() -> bool:

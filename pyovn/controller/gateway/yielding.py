@@ -119,8 +119,9 @@ class Gateway:
         has_session = any(row.bfd_status.get("state") == "up" for row in interfaces)
         if has_signal and not self._is_drained:
             self._causes.inherit(now)
-        is_cut_off = has_signal or (not has_session and self._may_be_replaced)
+        is_cut_off = has_signal or (not has_session and self.may_be_replaced)
         self._enter(Stage.CUT_OFF if is_cut_off else Stage.IDLE, now)
+        self._store_yielding()
 
     def note_flows(self, *, is_connected: bool, are_installed: bool) -> None:
         """Learn whether the switch is connected, and has all flows. This host speaks only after it has had both."""
@@ -145,10 +146,12 @@ class Gateway:
         self._advance(now)
 
         has_bad_uplink = any(state is not Health.UP for state in watched.values())
-        is_troubled = self.is_in_maintenance(now) or is_yielding(db) or has_bad_uplink
+        is_troubled = self.is_in_maintenance(now) or self._stage in YIELDING or has_bad_uplink
         self._troubled.note(now, holds=is_troubled)
         store(db, Trouble, GATEWAY, self._trouble(now))
         frames = list(self.exchange.tell(self._status, now, asks=is_troubled))
+        # This comes last, because the next query has to follow it for all ports.
+        self._store_yielding()
         return packets + frames if self.has_flows else packets
 
     def due(self, now: float) -> float:
@@ -163,16 +166,14 @@ class Gateway:
     # The steps
 
     def _advance(self, now: float) -> None:
-        """Take all steps that are due. Each may change the situation: a gateway that yields has fewer obstacles."""
-        passed = {self._stage}
-        while True:
+        """Take the steps that are due, up to one that changes the fact `Yielding`, on which the obstacles depend."""
+        while (self._stage in YIELDING) == is_yielding(self._db):
             situation = self._situation(now)
             stage = next_stage(self._stage, situation)
-            if stage is None or stage in passed:
+            if stage is None:
                 return
             if self._stage in (Stage.PREPARES, Stage.RETURNS) and is_overdue(situation):
                 log.warning("the copies of connections have not arrived within %.0f s, so some may break", COPIES_S)
-            passed.add(stage)
             self._enter(stage, now)
 
     def _enter(self, stage: Stage, now: float) -> None:
@@ -182,7 +183,9 @@ class Gateway:
             self._was_last = self._is_last
         self._stage = stage
         self._entered_at = now
-        store(self._db, Yielding, GATEWAY, Yielding() if stage in YIELDING else None)
+
+    def _store_yielding(self) -> None:
+        store(self._db, Yielding, GATEWAY, Yielding() if self._stage in YIELDING else None)
 
     # The conditions, which change nothing
 
@@ -193,8 +196,8 @@ class Gateway:
         return Situation(
             in_stage_s=now - self._entered_at,
             is_needed=self._is_needed(now),
-            is_alone=states == {PeerState.DOWN} and not self._can_hear and self._may_be_replaced,
-            is_deaf=not self._can_hear and self._may_be_replaced,
+            is_alone=states == {PeerState.DOWN} and not self._can_hear and self.may_be_replaced,
+            is_deaf=not self._can_hear and self.may_be_replaced,
             has_reason=has_failure or self.is_in_maintenance(now),
             has_obstacle=bool(db.items(OBSTACLES)),
             owes_copies=self._stage is Stage.PREPARES and not has_failure and self._owes_copies,
@@ -215,7 +218,7 @@ class Gateway:
         return self.has_flows and any(session.is_heard for session in self._db.items(_SESSIONS))
 
     @property
-    def _may_be_replaced(self) -> bool:
+    def may_be_replaced(self) -> bool:
         """Whether a gateway that obeys the signal may have this host's ports. A new Chassis row is in no group yet."""
         db = self._db
         return may_yield(db) and (bool(db.items(OBEYING)) or is_uncompiled(db))

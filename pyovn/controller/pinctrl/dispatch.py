@@ -200,6 +200,9 @@ class Dispatcher:
         services = (*speakers, self._refresher, self._delegations, self._claims)
         return services if self.awaits_flows else (self._announcer, *services)
 
+    def announce_again(self, ports: Iterable[str], now: float) -> None:
+        self._announcer.start_again(ports, now)
+
     def messages(self) -> list[Message]:
         """Take the OpenFlow messages that are waiting to be sent to ovs-vswitchd."""
         out, self._out = self._out, []

@@ -6,9 +6,11 @@ They are sent at once, then after 1, 2, 4 and 8 seconds. With `garp-max-timeout-
 most that interval.
 
 While BFD is down between gateways, a backup also announces the router's addresses, and the physical switches follow it.
-So the announcements restart when a *rival* disappears: another chassis that may have announced the same address.
-On a gateway that may yield, they also restart when a rival appears. A standby that is cut off loses its BFD sessions
-one by one, so it can announce the addresses once before it knows that it is alone.
+So the announcements restart with each change of a *rival*: another chassis that may have announced the same address.
+They also restart when this host claims a gateway port, because a host that was paused has seen no rival come and go.
+
+Physical switches learn MAC addresses, so the first announcement of each goes ahead of all others. These are paced, so
+that ovs-vswitchd has time for the traffic of the routers that have just moved.
 
 An announcement is a broadcast, which ovs-vswitchd copies to each local port. If all these ports announce themselves at
 once, as after a reboot, the work would be quadratic. So announcements above a rate limit go only to the physical
@@ -18,22 +20,24 @@ network.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from itertools import chain, islice
 from typing import NamedTuple
 
-from pyovn.controller.binding.ha import is_alive, members_of
+from pyovn.controller.binding.ha import flap_count, is_alive, members_of
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local, peer_of, port_ref
 from pyovn.controller.binding.ports import is_active, is_here, is_main
 from pyovn.controller.host.chassis import chassis_ref
-from pyovn.controller.host.settings import may_yield, setting
+from pyovn.controller.host.settings import setting
 from pyovn.controller.physical.neighbors import RouterLink, routers_of
-from pyovn.controller.physical.ports import L3GATEWAY, PATCH, VIF, localnet_of
+from pyovn.controller.physical.ports import L3GATEWAY, PATCH, VIF, localnet_of, port_keys
 from pyovn.controller.pinctrl.frame import ARP, ethernet
 from pyovn.controller.pinctrl.learning import Neighbor
 from pyovn.controller.pinctrl.neighbors import unsolicited_advertisement
 from pyovn.controller.pinctrl.request import enter
 from pyovn.controller.pinctrl.timers import Timers
 from pyovn.controller.tables import LogicalFlag
+from pyovn.core.machine import NEVER
 from pyovn.core.number import whole_number
 from pyovn.logical.lexer import STRING_LITERAL, unquote
 from pyovn.openflow.message import PacketOut
@@ -50,6 +54,8 @@ FLOODS_A_SECOND, FLOOD_BURST = 2.0, 16.0
 """The rate and burst size for GARPs and RARPs that are also flooded to this host's ports. Any others go only to the
 physical network.
 """
+BATCH, BATCH_S = 64, 0.1
+"""The announcements of one turn, and the pause after it, unless a MAC address is still waiting for its first."""
 DOUBLINGS = 40
 """The limit on the exponent of the backoff, so that the interval does not overflow when GARPs are repeated forever."""
 RARP = 0x8035
@@ -100,26 +106,37 @@ ANNOUNCED = each((some(sb.PortBinding, lambda row: row.type == VIF or bool(row.n
 """All addresses that this host announces."""
 
 
-def _rivals(db: Engine, of: Garp) -> Iterator[tuple[Garp, str, bool]]:
-    """The other chassis that may send GARPs for the same address.
+def _by_resident(_: Engine, of: Garp) -> Iterator[tuple[str, Garp]]:
+    yield of.resident, of
 
-    The last item is True for a chassis that has claimed the port, and False for a standby gateway whose BFD session is
-    down.
-    """
-    row = db.get(sb.PortBinding, of.resident)
+
+_BY_RESIDENT = index((ANNOUNCED, _by_resident))
+
+
+class _Rival(NamedTuple):
+    """Another chassis that may announce the addresses of a port: it has claimed the port, or is a standby."""
+
+    resident: str
+    chassis: str
+    session: tuple[bool, tuple[str, ...]] | None = None
+    """For a standby, whether its BFD session is up, and how often that has changed."""
+
+
+def _rivals(db: Engine, resident: str) -> Iterator[_Rival]:
+    row = db.get(sb.PortBinding, resident)
     ours = chassis_ref(db)
     if row is None:
         return
     if row.chassis is not None and row.chassis != ours:
-        yield of, row.chassis, True
+        yield _Rival(resident, row.chassis)
     if not row.ha_chassis_group:
         return
     for member in members_of(db, row.ha_chassis_group):
-        if member.chassis != ours and not is_alive(db, member.chassis):
-            yield of, member.chassis, False
+        if member.chassis != ours:
+            yield _Rival(resident, member.chassis, (is_alive(db, member.chassis), flap_count(db, member.chassis)))
 
 
-RIVALS = each((ANNOUNCED, _rivals))
+RIVALS = each((_BY_RESIDENT, _rivals))
 
 
 class _Sender(NamedTuple):
@@ -142,21 +159,37 @@ def _switch_key(_: Engine, of: Garp) -> Iterator[int]:
     yield of.datapath
 
 
-def _routers(db: Engine, key: int) -> Iterator[tuple[int, RouterLink]]:
+def _learning_routers(db: Engine, key: int) -> Iterator[tuple[int, RouterLink]]:
     for switch in db.find(sb.DatapathBinding, "tunnel_key", key):
         for link in routers_of(db, switch):
-            yield key, link
+            if link.learns_requests:
+                yield key, link
 
 
 def _learned(sender: _Sender, link: RouterLink) -> Iterator[Neighbor]:
     if link.port != sender.port:
-        yield Neighbor(link.router.datapath, link.router.port, sender.ip, sender.mac, link.learns_requests)
+        yield Neighbor(link.router.datapath, link.router.port, sender.ip, sender.mac)
 
 
-LEARNED = cross(index((ANNOUNCED, _sender)), index((each((ANNOUNCED, _switch_key)), _routers)), _learned)
+SENDERS = each((ANNOUNCED, _sender))
+LEARNED = cross(index((ANNOUNCED, _sender)), index((each((ANNOUNCED, _switch_key)), _learning_routers)), _learned)
 """The MAC bindings that routers on this host would learn from this host's GARPs. They are written directly, because the
 packets are not sent to the routers.
 """
+
+
+def _corrections(db: Engine, switch_key: int, sender: _Sender) -> Iterator[Neighbor]:
+    """The MAC bindings that a GARP changes, also in routers that learn no new ones from it.
+
+    They are found by the address, because there may be millions of pairs of an address and a router.
+    """
+    for ref in db.find(sb.MACBinding, "ip", sender.ip):
+        row = db.get(sb.MACBinding, ref)
+        port = port_ref(db, row.logical_port) if row and row.mac != sender.mac else None
+        keys = port_keys(db, port) if port else None
+        side = db.get(sb.PortBinding, peer_of(db, port) or "") if port else None
+        if keys and side and side.tunnel_key != sender.port and datapath_key(db, side.datapath) == switch_key:
+            yield Neighbor(keys.datapath, keys.port, sender.ip, sender.mac, is_new=False)
 
 
 class Addresses(NamedTuple):
@@ -211,31 +244,66 @@ def announcement(of: Garp, *, floods: bool = True) -> PacketOut:
     return enter(frame, of.datapath, of.port, 0 if floods else int(LogicalFlag.PHYSICAL_NETWORK_ONLY))
 
 
+class _Writes(NamedTuple):
+    """The reasons to write MAC bindings in one transaction."""
+
+    neighbors: tuple[Neighbor, ...] = ()
+    senders: tuple[tuple[int, _Sender], ...] = ()
+
+
 class GarpSender:
     """Schedules announcements with exponential backoff."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
         self._timers = Timers(db, ANNOUNCED, longest_wait)
-        self._last_learned: tuple[Neighbor, ...] = ()
-        self._again: tuple[Neighbor, ...] = ()
+        self._first: dict[Garp, int] = {}
+        self._others: dict[Garp, int] = {}
+        """The announcements that are due, each with its number in the series."""
+        self._pauses_until = 0.0
+        self._unwritten = _Writes()
+        self._written = _Writes()
         self._floods, self._counted_at = FLOOD_BURST, 0.0
         """A token bucket that limits how many GARPs and RARPs are also flooded to local ports."""
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The announcements that are due."""
-        rivals = self._db.take(RIVALS)
-        for of, _, _ in rivals.lost:
-            self._timers.start_again(of, now)
-        for of, _, has_claimed in rivals.gained:
-            if not has_claimed and may_yield(self._db):
-                self._timers.start_again(of, now)
-        for of, times in self._timers.pop_expired(now):
+        self.start_again({rival.resident for rival in self._db.take(RIVALS).lost}, now)
+        self._queue_expired(now)
+        for of, times in self._take_batch(now):
             yield announcement(of, floods=self._may_flood(now))
             limit, for_ever = longest_wait(self._db)
             wait_s = FIRST_S * 2 ** min(times - 1, DOUBLINGS)
             if for_ever or wait_s < limit:
                 self._timers.schedule(of, now + min(wait_s, limit))
+
+    def start_again(self, ports: Iterable[str], now: float) -> None:
+        """Repeat the announcements of the addresses that reside on these Port_Bindings."""
+        for port in sorted(ports):
+            for of in _BY_RESIDENT(self._db, port):
+                if self._timers.start_again(of, now):
+                    self._others.pop(of, None)
+
+    def _queue_expired(self, now: float) -> None:
+        macs = set()
+        for of, times in self._timers.pop_expired(now):
+            is_first = times == 1 and (of.datapath, of.mac) not in macs
+            if is_first:
+                macs.add((of.datapath, of.mac))
+            (self._first if is_first else self._others)[of] = times
+
+    def _take_batch(self, now: float) -> list[tuple[Garp, int]]:
+        """The announcements for this turn, without those whose address has left this host meanwhile."""
+        batch = list(islice(self._first.items(), BATCH))
+        for of, _ in batch:
+            del self._first[of]
+        if now >= self._pauses_until:
+            others = list(islice(self._others.items(), BATCH - len(batch)))
+            for of, _ in others:
+                del self._others[of]
+            self._pauses_until = now + BATCH_S if others and self._others else now
+            batch += others
+        return [(of, times) for of, times in batch if of in self._timers]
 
     def _may_flood(self, now: float) -> bool:
         tokens = min(self._floods + (now - self._counted_at) * FLOODS_A_SECOND, FLOOD_BURST)
@@ -245,20 +313,26 @@ class GarpSender:
 
     def learned(self) -> tuple[Neighbor, ...]:
         """The MAC bindings to write for the addresses that were added to `ANNOUNCED` since the last call."""
+        db = self._db
         # Repeat only the entries that are still valid, because an address may have moved elsewhere since the write
         # failed.
-        valid = set(self._db.items(LEARNED) if self._again else ())
-        again = [neighbor for neighbor in self._again if neighbor in valid]
-        self._last_learned = (*again, *self._db.take(LEARNED).gained)
-        self._again = ()
-        return self._last_learned
+        again, self._unwritten = self._unwritten, _Writes()
+        neighbors = set(db.items(LEARNED)).intersection(again.neighbors) if again.neighbors else ()
+        senders = set(db.items(SENDERS)).intersection(again.senders) if again.senders else ()
+        self._written = _Writes(
+            (*sorted(neighbors), *db.take(LEARNED).gained), (*sorted(senders), *db.take(SENDERS).gained)
+        )
+        corrections = (_corrections(db, *sender) for sender in self._written.senders)
+        return tuple(chain(self._written.neighbors, *corrections))
 
     def repeat(self) -> None:
         """Make `learned` return its last result again, as far as that is still valid."""
-        self._again = self._last_learned
+        self._unwritten = self._written
 
     def due(self) -> float:
-        return self._timers.due()
+        if self._first:
+            return 0.0
+        return min(self._timers.due(), self._pauses_until if self._others else NEVER)
 
 
 def longest_wait(db: Engine) -> tuple[float, bool]:

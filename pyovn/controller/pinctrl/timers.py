@@ -56,14 +56,19 @@ class Timers(Generic[Key]):
         self._queue.forget(key)
         self._queue.plan(key, until)
 
-    def start_again(self, key: Key, now: float) -> None:
+    def start_again(self, key: Key, now: float) -> bool:
         """Reset an element's timer and expiry count, so that it expires now.
 
-        Does nothing if the element is gone or has expired at most once.
+        Does nothing, and returns False, if the element is gone or has expired at most once.
         """
-        if self._times.get(key, 0) > 1:
-            self._times[key] = 0
-            self.schedule(key, now)
+        if self._times.get(key, 0) <= 1:
+            return False
+        self._times[key] = 0
+        self.schedule(key, now)
+        return True
+
+    def __contains__(self, key: Key) -> bool:
+        return key in self._times
 
     def due(self) -> float:
         return self._queue.earliest()

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from pyovn.lab import Failed
-from tests.controller.gateway.site import DRAIN, EAST_WEST, HAIRPIN, INBOUND, OUT, OWN_OUT, Site
+from tests.controller.gateway.site import COPY, DRAIN, EAST_WEST, HAIRPIN, INBOUND, OUT, OWN_OUT, Site
 
 pytestmark = pytest.mark.ci_only
 
@@ -26,13 +26,41 @@ def test_drain_needs_no_other_setting_and_lasts_through_a_reboot():
     assert site.holder() == "gw1"
 
 
-def test_drain_lasts_when_the_controller_has_removed_its_chassis_and_tunnels():
+def test_drained_gateway_keeps_its_chassis_and_stays_drained_even_without_it():
     site = Site()
     site.net.must("gw1", "pyovn drain")
+    rows = site.net.must("c1", "ovn-sbctl --bare --columns=_uuid find Chassis name=gw1")
     site.net.must("gw1", "ovn-appctl -t ovn-controller exit")
+    site.net.wait(5)
+    assert site.net.must("c1", "ovn-sbctl --bare --columns=_uuid find Chassis name=gw1") == rows != ""
+    site.net.must("c1", "ovn-sbctl chassis-del gw1")
     site.net.wait(5)
     assert site.lost(12, lambda: site.net.start("gw1", "ovn-controller"), OUT, INBOUND) == [0, 0]
     assert site.holder() == "gw2"
+
+
+@pytest.mark.parametrize("end", ["time limit", "restart"])
+def test_handover_for_a_restart_ends_by_itself(end):
+    site = Site(COPY)
+    net = site.net
+    net.must("gw1", "ovn-appctl -t ovn-controller gateway-hand-over 20")
+    net.wait(1)
+    net.stop("gw1", "ovs-vswitchd")
+    assert site.lost(6, lambda: net.start("gw1", "ovs-vswitchd"), OUT, INBOUND) == [0, 0]
+    assert site.holder() == "gw2"
+    if end == "restart":
+        net.stop("gw1", "ovn-controller")
+        net.start("gw1", "ovn-controller")
+    net.wait(2 if end == "restart" else 14)
+    assert site.holder() == "gw1"
+
+
+def test_handover_is_refused_for_a_bad_time_and_on_a_host_that_is_no_gateway():
+    site = Site(COPY)
+    for host, seconds in (("gw1", "soon"), ("gw1", "3601"), ("c1", "5")):
+        assert site.net.sh(host, f"ovn-appctl -t ovn-controller gateway-hand-over {seconds}").status == 2
+    site.net.wait(1)
+    assert site.holder() == "gw1"
 
 
 def test_last_gateway_refuses_and_yields_later():

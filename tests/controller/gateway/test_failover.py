@@ -395,7 +395,7 @@ def test_probes_use_no_address_and_leave_no_trace():
     ordinary = ("172.16.0.1", "172.16.0.10")
     requests = [frame for frame in frames if frame["eth.type"] == 0x806 and frame["arp.spa"] not in ordinary]
     solicitations = [frame for frame in frames if frame["eth.type"] == 0x86DD and frame["nd.target"] == "2001:db8::1"]
-    assert {frame["arp.spa"] for frame in requests} == {"0.0.0.0"}
+    assert all(frame["arp.spa"].startswith("169.254.255.") for frame in requests)
     assert len({frame["eth.src"] for frame in requests}) == 2
     assert sum(frame["eth.dst"] == "ff:ff:ff:ff:ff:ff" for frame in requests) == 2
     assert solicitations
@@ -449,6 +449,41 @@ def test_standby_that_is_cut_off_does_not_keep_the_inbound_traffic(delay_s):
     site.net.cable("gw3", "down")
     site.net.wait(10)
     assert site.lost(1, None, SECOND_INBOUND) == [0]
+
+
+@pytest.mark.parametrize("has_database", [True, False])
+def test_gateway_that_has_slept_through_a_takeover_announces_its_router(has_database):
+    site = Site("ovn-copy-connections=false", hosts=("c1", "c2", "gw1", "gw2"), far="c2", db1="c2")
+    net = site.net
+    net.wait(20)
+    if not has_database:
+        net.cable("c1", "down")
+    controller = net.nodes["gw1"].ovn_controller
+    controller.freeze()
+    net.cable("gw1", "down")
+    net.wait(4.5)
+    net.cable("gw1", "up")
+    net.wait(4)
+    controller.freeze(frozen=False)
+    net.wait(1)
+    assert site.lost(1, None, INBOUND) == [0]
+
+
+def test_problems_names_the_settings_that_only_some_gateways_have():
+    site = Site()
+    for setting in (FAILOVER, COPY, PROBE):
+        site.set(setting, "gw2")
+    site.set("ovn-copy-connections=false", "gw1")
+    site.net.wait(1)
+    problems = site.net.must("c1", "pyovn problems")
+    for fact in ("ovn-uplink-failover is off", "ovn-copy-connections is off", "ovn-uplink-probe lacks outside:172.16."):
+        assert f"Chassis gw1: its {fact}" in problems
+    assert "Chassis gw2: its" not in problems
+
+    for setting in (FAILOVER, COPY, PROBE):
+        site.set(setting, "gw1")
+    site.net.wait(3)
+    assert site.net.must("c1", "pyovn problems") == ""
 
 
 def test_gateway_keeps_a_working_network_that_has_no_card_on_the_standby():

@@ -4,7 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.pinctrl.garp import ANNOUNCED, Garp, GarpSender, announcement, longest_wait, parse_addresses
+from pyovn.controller.pinctrl.garp import (
+    ANNOUNCED,
+    BATCH,
+    Garp,
+    GarpSender,
+    announcement,
+    longest_wait,
+    parse_addresses,
+)
 from pyovn.controller.pinctrl.learning import Neighbor, learning_operations
 from pyovn.core.machine import NEVER
 from pyovn.query import Engine
@@ -259,10 +267,15 @@ def test_routers_on_the_same_host_get_mac_bindings_for_announced_addresses() -> 
         feed(
             db, sb.PortBinding, uuid(number + 2), logical_port=f"{name}-sw", datapath=uuid(number), tunnel_key=1, **far
         )
+    add_outdated_binding(db, 0x99, "r3-sw")
     announcer = GarpSender(db)
     mac = "00:00:20:20:12:13"
     assert announcer.learned() == (Neighbor(0x91, 1, "172.24.4.1", mac), Neighbor(0x94, 1, "172.24.4.1", mac, False))
     assert announcer.learned() == ()
+
+
+def add_outdated_binding(db: Engine, number: int, port: str) -> None:
+    feed(db, sb.MACBinding, uuid(number), logical_port=port, ip="172.24.4.1", mac="02:00:00:00:00:01")
 
 
 def add_router(db: Engine, number: int) -> None:
@@ -287,17 +300,32 @@ def add_router(db: Engine, number: int) -> None:
     feed(db, sb.PortBinding, uuid(base + 2), logical_port=f"{name}-sw", datapath=uuid(base), tunnel_key=1, **far)
 
 
-def test_work_for_the_mac_bindings_of_a_new_router_grows_only_with_the_number_of_routers() -> None:
+def test_work_for_the_mac_bindings_grows_only_with_the_number_of_routers() -> None:
     def calls_with(routers: int) -> int:
         db = physical()
         announcer = GarpSender(db)
         for number in range(routers):
             add_router(db, number)
-        assert len(announcer.learned()) == routers * routers
-        add_router(db, routers)
         return calls_of(lambda: list(learning_operations(db, announcer.learned(), 0, lambda claim, wait_s: None)))
 
     assert calls_with(80) < 4.5 * calls_with(20)
+
+
+def test_each_mac_address_is_announced_at_once_and_the_rest_is_paced() -> None:
+    db = physical()
+    for number in range(2 * BATCH):
+        add_router(db, number)
+    announcer = GarpSender(db)
+    sent: dict[float, list[bytes]] = {}
+    now = 0.0
+    while now < NEVER:
+        batch = [packet.data for packet in announcer.tick(now)]
+        assert len(batch) <= BATCH
+        sent.setdefault(now, []).extend(batch)
+        now = max(now, announcer.due())
+    assert len({frame[6:12] for frame in sent.pop(0)}) == 2 * BATCH + 1
+    assert sum(map(len, sent.values())) == 4 * (2 * BATCH + 1)
+    assert max(map(len, sent.values())) == BATCH
 
 
 def test_mac_bindings_of_a_lost_transaction_are_repeated_unless_their_router_is_gone() -> None:
@@ -305,7 +333,8 @@ def test_mac_bindings_of_a_lost_transaction_are_repeated_unless_their_router_is_
     announcer = GarpSender(db)
     for number in (1, 2):
         add_router(db, number)
-    assert len(announcer.learned()) == 4
+        add_outdated_binding(db, 0x2000 + number, f"r{number}-sw")
+    assert len(announcer.learned()) == 2
     announcer.repeat()
     feed(db, sb.PortBinding, uuid(0x1009), logical_port="sw-r2", datapath=SWITCH, tunnel_key=0x1008)
     assert announcer.learned() == (Neighbor(0x1004, 1, "172.24.4.1", "00:00:20:20:12:13", False),)
