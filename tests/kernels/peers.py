@@ -3,10 +3,13 @@
 Usage: `peers.py FUNCTION ADDRESS`. Both ends run in this process.
 """
 
+import contextlib
 import ctypes
+import resource
 import select
 import socket
 import sys
+import time
 
 socket.setdefaulttimeout(20)
 
@@ -52,6 +55,29 @@ def active_ftp(address):
         far.recv(100)
         far.send(b"200 ok\r\n")
     connection("g2", "g1", "10.0.0.1", 19 * 256 + 137)
+
+
+def fill_table(address):
+    """Open connections from the first guest for 15 seconds, as fast as the switch admits them, and leave them open."""
+    server = socket_of("g2", 81)
+    server.listen(4096)
+    server.setblocking(False)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (20_000, 20_000))
+    kept = []
+    end = time.monotonic() + 15
+    while time.monotonic() < end:
+        client = socket_of("g1")
+        client.settimeout(0.3)
+        try:
+            client.connect((address, 81))
+        except TimeoutError:
+            client.close()
+            continue
+        kept.append(client)
+        with contextlib.suppress(BlockingIOError):
+            kept.append(server.accept()[0])
+    print("filled", flush=True)
+    time.sleep(600)
 
 
 def echo_request(number):

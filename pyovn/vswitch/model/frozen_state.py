@@ -64,6 +64,8 @@ class FrozenState(NamedTuple):
     """Whether the packet has opened a connection in an earlier pass. Only recorded for `pyovn observe`."""
     was_committed: bool = False
     """Whether the recirculation comes from `ct(commit)`. Only recorded for `pyovn observe`."""
+    has_share: bool = False
+    """Whether a commit has found the packet within its share of the connection table (`Ofproto.over_share`)."""
     from_host: bool = False
     """Whether the packet may have connection tracking fields from the host's own stack."""
     membership: Membership | None = None

@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, NamedTuple
 
 from pyovn.core.budget import Budget, Steps
 from pyovn.core.compiled import IS_COMPILED
@@ -44,6 +44,14 @@ class IngressPort:
     bridge: Bridge
     port: BridgePort
     point: RecircPoint
+
+
+class Client(NamedTuple):
+    """A source address in a conntrack zone. Without an IP version, it stands for all addresses of the zone."""
+
+    zone: int
+    family: int = 0
+    address: int = 0
 
 
 @dataclass(eq=False)
@@ -156,6 +164,10 @@ class Ofproto:
     agents: dict[str, Agent] = field(default_factory=dict)
     """The sFlow agents by bridge."""
     observers: Observers = field(default_factory=Observers)
+    over_share: frozenset[Client] = frozenset()
+    """The clients whose new connections translation refuses, because they have used their share of Linux's connection
+    table (`datapath/module/shares.py`).
+    """
     chance: int = 0
     """The state of the random number generator for samples that ovs-vswitchd takes itself."""
     read_epoch_s: Callable[[], float] = float

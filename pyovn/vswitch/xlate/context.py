@@ -176,6 +176,7 @@ class Xlate:
         self.tunnelled = state.tunnelled
         self.hashed = state.hashed
         self.is_new = state.is_new
+        self.has_share = state.has_share
         self.mirrored: set[str] = set(state.mirrored) if state.mirrored else set()
         self.membership = state.membership
         self.budget = MAX_RESUBMITS
@@ -312,6 +313,7 @@ def frozen(xlate: Xlate, todo: tuple[Todo, ...], *, tracked: bool = False, was_c
         False,
         xlate.is_new,
         was_committed,
+        xlate.has_share,
     )
 
 
@@ -325,9 +327,12 @@ def point_for(xlate: Xlate, state: FrozenState) -> RecircPoint:
 
 def freeze(xlate: Xlate) -> RecircPoint:
     """The recirculation point at which the packet continues with all its remaining actions."""
-    return point_for(
-        xlate, frozen(xlate, tuple([_rest(frame) for frame in xlate.frames if frame.at < len(frame.actions)]))
-    )
+    return point_for(xlate, frozen(xlate, remaining(xlate)))
+
+
+def remaining(xlate: Xlate) -> tuple[Todo, ...]:
+    """The actions that the packet has yet to pass."""
+    return tuple([_rest(frame) for frame in xlate.frames if frame.at < len(frame.actions)])
 
 
 def stop(xlate: Xlate) -> None:

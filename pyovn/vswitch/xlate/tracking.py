@@ -9,10 +9,10 @@ from pyovn.core.caches import clearable_cache
 from pyovn.openflow import action as act
 from pyovn.openflow.fields import Subfield
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4
-from pyovn.vswitch.conntrack.table import NEW
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
+from pyovn.vswitch.conntrack.table import NEW, TRACKED
 from pyovn.vswitch.datapath.actions import CtClear, Nat, make_ct
-from pyovn.vswitch.model.frozen_state import from_table
+from pyovn.vswitch.model.frozen_state import Todo, from_table
 from pyovn.vswitch.xlate.context import (
     ActionFrame,
     Step,
@@ -25,6 +25,9 @@ from pyovn.vswitch.xlate.context import (
     peek,
     point_for,
     read,
+    remaining,
+    remark,
+    stop,
 )
 from pyovn.vswitch.xlate.pipeline import look_up
 
@@ -40,6 +43,7 @@ _SHARED = (
 """Each packet field, paired with the corresponding field of the conntrack original tuple."""
 
 _HELPERS = {21: "ftp", 69: "tftp"}
+_FAMILIES = {ETH_IPV4: 4, ETH_IPV6: 6}
 _CLEAR: Final = CtClear()
 
 _Masked: TypeAlias = tuple[int, int]
@@ -79,6 +83,7 @@ class Tracking(Step):
     """Sends the packet through connection tracking; a tracked copy continues in the action's table."""
 
     def __init__(self, action: act.Ct) -> None:
+        self._action = action
         self._zone = action.zone
         self._commits = action.commit
         self._forces = action.force
@@ -90,6 +95,10 @@ class Tracking(Step):
 
     def run(self, xlate: Xlate, frame: ActionFrame) -> None:
         zone = self._zone if isinstance(self._zone, int) else read(xlate, self._zone)
+        if self._commits and xlate.ofproto.over_share and not self._is_admitted(xlate, frame, zone & 0xFFFF):
+            stop(xlate)
+            return
+
         mark: _Masked | None = None
         label: _Masked | None = None
         for write in self._writes:
@@ -112,6 +121,48 @@ class Tracking(Step):
             make_ct((zone & 0xFFFF, self._commits, self._forces, mark, label, self._nat, then, False, self._helper))
         )
         forget_connection(xlate)
+
+    def _is_admitted(self, xlate: Xlate, frame: ActionFrame, zone: int) -> bool:
+        """Whether the commit may take place in this pass, although some clients have used their share of the table.
+
+        As in the other datapaths, a packet that is within its share in one zone passes the following zones too, because
+        VMs share the zones of their routers.
+        """
+        if xlate.has_share or not _is_over_share(xlate, zone):
+            xlate.has_share = True
+            return True
+
+        consult(xlate, slot.CT_STATE, TRACKED | NEW)
+        state = xlate.flow[slot.CT_STATE]
+        if not state & TRACKED or peek(xlate, slot.CT_ZONE) != zone:
+            # SNAT commits every packet. Only a look-up tells whether its connection is new.
+            again = Todo((self._action,), frame.table, frame.cookie, frame.depth, frame.reason)
+            then = point_for(xlate, frozen(xlate, (*remaining(xlate), again), tracked=True))
+            xlate.actions.append(make_ct((zone, False, False, None, None, None, then, False, "")))
+            return False
+        if state & NEW:
+            remark(xlate, "the source has used its share of the conntrack table, so the new connection is dropped")
+            return False
+        return True
+
+
+def _is_over_share(xlate: Xlate, zone: int) -> bool:
+    family = _FAMILIES.get(xlate.flow[slot.ETH_TYPE])
+    at = slot.NW_SRC if family == 4 else slot.IPV6_SRC
+    for client in xlate.ofproto.over_share:
+        if client.zone != zone:
+            continue
+        if not client.family:
+            return True
+        if client.family != family:
+            continue
+        difference = xlate.flow[at] ^ client.address
+        if not difference:
+            consult(xlate, at, -1)
+            return True
+        # One bit tells the packet from this client's. With the whole address, each sender would need a megaflow.
+        consult(xlate, at, 1 << difference.bit_length() - 1)
+    return False
 
 
 def note_if_new(xlate: Xlate) -> None:

@@ -7,7 +7,8 @@ from __future__ import annotations
 import logging
 import socket
 import struct
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Generator, Iterator, Mapping, Sequence
+from contextlib import closing
 from itertools import starmap
 
 from pyovn.openflow.message import CtFlush
@@ -50,6 +51,7 @@ _IP_V4_SRC = 1
 _IP_V6_SRC = 3
 _CT_STATISTICS = 0x105
 _STATISTICS_ENTRIES = 1
+_STATISTICS_MAX_ENTRIES = 2
 _MARK_MASK = 21
 _FILTER = 25
 _IP_FLAGS, _PROTO_FLAGS = {1: 1 << 0, 2: 1 << 1}, {1: 1 << 3, 2: 1 << 4, 3: 1 << 5}
@@ -111,6 +113,12 @@ def _tuple(key: Key) -> bytes:
     else:
         proto += attribute(target, key.dport.to_bytes(2, "big"))
     return attribute(_TUPLE_IP | _NESTED, addresses) + attribute(_TUPLE_PROTO | _NESTED, proto)
+
+
+def _naming(key: Key) -> bytes:
+    """The body of a request for one connection."""
+    zone = attribute(_ZONE, key.zone.to_bytes(2, "big"))
+    return _head(key.family) + attribute(_TUPLE_ORIG | _NESTED, _tuple(key)) + zone
 
 
 def _connection(attrs: Mapping[int, bytes]) -> Connection:
@@ -201,15 +209,25 @@ class KernelConnections:
 
     def count(self, now: float) -> Iterator[int]:
         """Yield the kernel's connection count, which includes expired connections until they are garbage-collected."""
-        yield _be(dict(attributes(self._netfilter.request(_CT_STATISTICS, 0, _head(0))[4:]))[_STATISTICS_ENTRIES])
+        yield self.usage()[0]
+
+    def usage(self) -> tuple[int, int]:
+        """The number of connections, and the most that the table takes. That is 0 if there is no limit."""
+        found = dict(attributes(self._netfilter.request(_CT_STATISTICS, 0, _head(0))[4:]))
+        return _be(found[_STATISTICS_ENTRIES]), _be(found[_STATISTICS_MAX_ENTRIES])
+
+    def walk(self) -> Generator[Connection]:
+        """The connections in the order of the kernel's hash table, which is random. This blocks."""
+        with closing(self._netfilter.dump(_CT_GET, _head(0))) as replies:
+            for reply in replies:
+                yield _connection(dict(attributes(reply[4:])))
+
+    def delete(self, keys: Sequence[Key]) -> None:
+        """Delete the connections with these original tuples."""
+        self._netfilter.send([(_CT_DELETE, 0, _naming(key)) for key in keys])
 
     def has(self, key: Key, now: float) -> bool:
-        body = (
-            _head(key.family)
-            + attribute(_TUPLE_ORIG | _NESTED, _tuple(key))
-            + attribute(_ZONE, key.zone.to_bytes(2, "big"))
-        )
-        return isinstance(self._netfilter.send([(_CT_GET, 0, body)]).get(0), bytes)
+        return isinstance(self._netfilter.send([(_CT_GET, 0, _naming(key))]).get(0), bytes)
 
     def flush(self, request: CtFlush) -> Iterator[None]:
         takes_all = request == CtFlush(zone=request.zone)

@@ -22,6 +22,7 @@ from pyovn.vswitch.datapath.module.families import U32, Families, datapath_of, n
 from pyovn.vswitch.datapath.module.features import best_hash_algorithm, check_actions
 from pyovn.vswitch.datapath.module.finisher import remove_guard
 from pyovn.vswitch.datapath.module.guard import Guard
+from pyovn.vswitch.datapath.module.shares import ShareWatch
 from pyovn.vswitch.datapath.module.uapi import Cmd, Dp, Vport
 from pyovn.vswitch.datapath.module.upcalls import UpcallSocket
 from pyovn.vswitch.effects import Effect
@@ -125,6 +126,7 @@ class ModuleProvider:
         self._retry_at = 0.0
         self._renew = context.renew
         self._checking = Chore(context.worker, self._check, interval_s=CHECK_S)
+        self._shares = ShareWatch(context, self._families)
 
     def _dispatch(self, how: bytes) -> None:
         with suppress(OSError):
@@ -282,6 +284,7 @@ class ModuleProvider:
     def close(self, *, is_final: bool) -> None:
         self._takeover.close()
         self._checking.cancel()
+        self._shares.close()
         self.guard.close()
         self._tunnels.close()
         self.datapath.flush()
