@@ -565,16 +565,6 @@ _PARTS = (
         "if the module itself is waiting for that lock, as after the deletion of a device that is still a port."
     ),
     Paragraph(
-        "On the kernel module, old megaflows keep forwarding if you delete all bridges while `ovs-vswitchd` is "
-        "stopped. Without a bridge, the switch cannot tell its own datapath from that of another switch. "
-        "Delete the last bridge while the switch runs."
-    ),
-    Paragraph(
-        "On the kernel module and on eBPF, a zone's connection limit stays in force if it is deleted from the database "
-        "while `ovs-vswitchd` is stopped. `ovs-appctl dpctl/ct-get-limits` lists such limits, and "
-        "`dpctl/ct-del-limits` removes them."
-    ),
-    Paragraph(
         "A restart of the Python datapath loses all tracked connections. "
         "Most are picked up again, but those that came from outside through a load balancer can be reset."
     ),

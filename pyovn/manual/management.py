@@ -191,7 +191,7 @@ _MEGAFLOWS = {
     "upcall/show-compiled": "Print whether the slow path runs as machine code (true) or in the interpreter (false).",
     "dpif/show-unguarded": "List the kernel module's ports that lack the guard against crafted offloads, and why.",
     "dpif/remove-guard-at-exit": (
-        "Remove that guard, the eBPF datapath and the blocks of unencrypted tunnels when this process exits, because "
+        "Remove that guard, the eBPF datapath and the blocks of unencrypted tunnels when this process ends, because "
         "Open vSwitch will follow it."
     ),
     "dpif/show-provider": "Print the datapath in use (module, eBPF or Python), and the reason for that choice.",

@@ -46,7 +46,7 @@ Commands:
   includes   for systemd units: exit with 0 if start would start a daemon
   save-flows [DIRECTORY]      save the flows of the running switch, also Open vSwitch's, for the next start or for DIRECTORY/restore
   hand-over                   before a gateway is stopped: leave its routers to a healthy standby, for at most 60 s
-  remove-guard                before a return to Open vSwitch: remove the ports' guard and the IPsec blocks, once the switch has stopped
+  remove-guard                before a return to Open vSwitch: remove the ports' guard, eBPF programs and IPsec blocks, once the switch has stopped
   delete-transient-ports      delete ports with other_config:transient=true
   record-hostname-if-not-set  record the host's name, unless external_ids:hostname is set
   start-ovs-ipsec             start ovs-monitor-ipsec; also stop-, restart- and status-ovs-ipsec. Tunnels stay encrypted meanwhile
@@ -306,15 +306,13 @@ class Control:
         self._vsctl(*self._add_hostname())
 
     def remove_guard(self) -> None:
-        """Let a running switch remove the guard and the tunnels' blocks when it exits. Otherwise remove them now."""
-        from pyovn.runtime.linux.ipsec_blocks import remove_blocks
-        from pyovn.vswitch.datapath.module.finisher import remove_guard
+        """Let a running switch clean the kernel when it ends. Otherwise clean it now."""
+        from pyovn.vswitch.host.departure import clean_kernel
 
         try:
             service.ask(ovs.switch(self.settings, self.place), "dpif/remove-guard-at-exit")
         except ServiceError:
-            remove_guard()
-            remove_blocks(self.place.run)
+            clean_kernel(self.place.run)
 
     def delete_transient_ports(self) -> None:
         """Delete the ports with `other_config:transient=true`, which should not outlive a restart."""

@@ -97,6 +97,7 @@ def _set_up(process: Process) -> None:
     import logging
 
     from pyovn.core.compiled import IS_COMPILED
+    from pyovn.core.management import CommandError
     from pyovn.daemons import ovs_vswitchd
     from pyovn.vswitch.host.qos_commands import offer_qos
     from pyovn.vswitch.host.task import SwitchTask
@@ -109,7 +110,10 @@ def _set_up(process: Process) -> None:
             return process.leave(words)
 
         def remove_guard_at_exit(words: list[str]) -> str:
-            task.removes_guard = True
+            try:
+                task.prepare_departure()
+            except OSError as error:
+                raise CommandError(f"cannot start a process ({error.strerror})") from None
             return ""
 
         def show_unguarded(words: list[str]) -> str:

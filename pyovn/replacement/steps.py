@@ -20,8 +20,7 @@ from pyovn.replacement.processes import Running
 from pyovn.replacement.restarts import is_outdated, restart_commands
 from pyovn.replacement.results import Concern, Step
 from pyovn.replacement.writing import write_file
-from pyovn.runtime.linux.ipsec_blocks import remove_blocks
-from pyovn.vswitch.datapath.module.finisher import remove_guard
+from pyovn.vswitch.host.departure import clean_kernel
 
 ORDER = ("ovn-controller", "ovs-vswitchd", "ovsdb-server", SCHEMAS, "ovn-northd")
 """Hosts come first, because a controller understands older logical flows, but not newer ones."""
@@ -167,18 +166,13 @@ def restore(installation: Installation, programs: Sequence[str], *, keeps_change
         for file in installation.files(program):
             file.restore()
     if "ovs-vswitchd" in programs:
-        _remove_guard(installation)
+        _clean_kernel(installation)
     return backups
 
 
-def _remove_guard(installation: Installation) -> None:
-    """Upstream's switch would never remove the guard of a former port, or the block of a tunnel without IPsec.
-
-    A running switch of pyovn keeps both until it exits.
-    """
+def _clean_kernel(installation: Installation) -> None:
+    """Remove what upstream's switch would never remove. A running switch of pyovn keeps it until it ends."""
     try:
         installation.host.system.ask("ovs-vswitchd", "dpif/remove-guard-at-exit")
     except CannotCheck:
-        if installation.uses_kernel_module:
-            remove_guard()
-        remove_blocks(ovs_paths(os.environ).rundir)
+        clean_kernel(ovs_paths(os.environ).rundir)

@@ -340,6 +340,29 @@ def test_last_exit_removes_the_devices_of_the_datapath(pair, commands):
     assert "m2" not in pair.run("ip", "-brief", "link", host="a")
 
 
+def test_nothing_forwards_after_a_crash_if_open_vswitch_will_follow(pair):
+    with traffic.datagrams(f"{pair.name}-g1", f"{pair.name}-m2", "10.0.0.2") as (near, far):
+        assert traffic.answered(near, far, PATIENCE_S)
+        ask(pair, "dpif/remove-guard-at-exit")
+        kill(pair, "ovs-vswitchd")
+        eventually(lambda: kernel.UPCALL_TAP_NAME not in pair.run("ip", "-brief", "link", host="a"))
+        eventually(lambda: not traffic.answered(near, far, 1))
+
+
+def test_limits_that_leave_the_database_while_the_switch_is_stopped_are_gone_after_its_start(pair):
+    datapath = "--id=@d create datapath datapath_version=0 -- set open_vswitch . datapaths:system=@d"
+    pair.vsctl("a", "--", *datapath.split())
+    for zone in ("default", "4", "5"):
+        pair.vsctl("a", "set-zone-limit", "system", zone, "50")
+    ask(pair, "dpctl/ct-set-limits", "zone=3,limit=77")
+    kill(pair, "ovs-vswitchd")
+    for zone in ("default", "4"):
+        pair.vsctl("a", "--no-wait", "del-zone-limit", "system", zone)
+    pair.start_switch("a")
+    left = "default limit=0\nzone=3,limit=77,count=0\nzone=5,limit=50,count=0\n"
+    eventually(lambda: ask(pair, "dpctl/ct-get-limits") == left)
+
+
 def test_all_tunnel_types_run_in_the_kernel(pair):
     add_second_host(pair)
     for number, host in enumerate("ab", 1):

@@ -243,6 +243,28 @@ assert [C(None).has(Key(zone, 4, 1, 0xA000001, 0xA000002, $known, 8), 0) for zon
     reaches g1 10.0.0.2
 }
 
+case_one_guest_cannot_fill_the_conntrack_table() {
+    # Like OVN's SNAT, the second zone commits every packet without a look-up.
+    flows a 'priority=1,actions=normal' 'tcp,actions=ct(table=1,zone=11)' 'table=1,tcp,ct_state=+new,actions=ct(commit,zone=11),resubmit(,2)' \
+        'table=1,ct_state=+est,actions=resubmit(,2)' 'table=2,tcp,actions=ct(commit,zone=12,table=3)' 'table=3,actions=normal'
+    guest a 4
+    on a conntrack -F 2>/dev/null
+    size=$(sysctl -n net.netfilter.nf_conntrack_max)
+    # Only the first namespace may change the size.
+    sysctl -qw net.netfilter.nf_conntrack_max=600
+    on a "$PYTHON" -IS "$(dirname "$0")/peers.py" fill_table 10.0.0.2 >"$work/filled" &
+    filler=$!
+    eventually has filled cat "$work/filled"
+    has '10.0.0.1 in zone 11 has used its share' cat "$work/a/ovs-vswitchd.log"
+    for _ in 1 2 3; do connect g4 10.0.0.2 80; done
+    ! on g1 timeout 2 bash -c 'exec 3<>/dev/tcp/10.0.0.2/80' || false
+    kill $(pgrep -P $filler) $filler 2>/dev/null || true
+    on a conntrack -F 2>/dev/null
+    connect g1 10.0.0.2 80
+    sysctl -qw net.netfilter.nf_conntrack_max="$size"
+    vsctl a del-port p4
+}
+
 case_actions_that_the_module_lacks() {
     ip -n g1 neigh flush dev eth0 nud all
     flows a 'priority=1,actions=normal' 'arp,arp_op=1,arp_tpa=10.0.0.77,actions=move:eth_src->eth_dst,set_field:02:00:00:00:00:77->eth_src,'`
@@ -439,6 +461,19 @@ case_a_deleted_datapath_comes_back() {
     reaches g1 10.0.0.2
     ip -n a link del genev_sys_6081
     reaches g1 10.0.0.3
+}
+
+case_the_last_bridge_is_deleted_while_the_switch_is_stopped() {
+    flows a actions=normal
+    reaches g1 10.0.0.2
+    stop a
+    vsctl a --no-wait del-br br0
+    ours a
+    eventually blocked g1 10.0.0.2
+    vsctl a add-br br0 -- set-fail-mode br0 secure
+    for n in 1 2; do vsctl a add-port br0 "p$n" -- set interface "p$n" "ofport_request=$n"; done
+    flows a actions=normal
+    reaches g1 10.0.0.2
 }
 
 case_another_provider_and_back() {

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from pyovn.ovsdb.storage.log import encode
-from pyovn.replacement import ownership
+from pyovn.replacement import ownership, steps
 from pyovn.schemas import schema_of_file
 from tests.commands.running import run_pyovn
 
@@ -39,6 +39,8 @@ def prefix(tmp_path, monkeypatch, request):
     monkeypatch.setattr(ownership, "_python_installation", list)
     # In the user namespace of tests/isolation.py, root's files have another user id.
     monkeypatch.setattr(ownership, "_ROOT", os.stat("/").st_uid)
+    # The machine's network namespace may have a switch of its own.
+    monkeypatch.setattr(steps, "clean_kernel", lambda rundir: None)
     request.addfinalizer(partial(os.umask, os.umask(0o022)))
     top = tmp_path / "with space"
     files = dict.fromkeys(DAEMONS, ORIGINAL)

@@ -126,8 +126,7 @@ def test_switch_that_is_cleaning_up_is_not_asked_for_its_flows(prefix, monkeypat
 def test_restore_removes_the_guard_or_lets_the_running_switch_do_so(prefix, pyovn, monkeypatch, is_running):
     pyovn("replace ovs-vswitchd")
     done = []
-    monkeypatch.setattr(Installation, "uses_kernel_module", True)
-    monkeypatch.setattr(steps, "remove_guard", lambda: done.append("removed"))
+    monkeypatch.setattr(steps, "clean_kernel", lambda rundir: done.append("removed"))
     if is_running:
         monkeypatch.setattr(LocalSystem, "ask", lambda system, daemon, command: done.append(command))
     steps.restore(Installation([str(prefix)], 1), ["ovs-vswitchd"], keeps_changes=False)

@@ -7,6 +7,7 @@ from __future__ import annotations
 import importlib
 import logging
 import pkgutil
+import subprocess
 import time
 from functools import partial
 
@@ -18,7 +19,6 @@ from pyovn.runtime.io.worker import Chore, Worker, in_worker, run_blocking
 from pyovn.schemas.vswitch import OpenvSwitch
 from pyovn.vswitch.config.collectors import pending_exports
 from pyovn.vswitch.datapath.ebpf.provider import EbpfProvider
-from pyovn.vswitch.datapath.module.finisher import remove_guard
 from pyovn.vswitch.datapath.module.provider import ModuleProvider
 from pyovn.vswitch.effects import (
     CloseBridge,
@@ -39,9 +39,11 @@ from pyovn.vswitch.effects import (
 from pyovn.vswitch.host.bridge_sessions import Sessions
 from pyovn.vswitch.host.choice import has_leftovers, open_provider
 from pyovn.vswitch.host.collectors import Collectors
+from pyovn.vswitch.host.departure import clean_kernel, start_cleaner
 from pyovn.vswitch.host.dummy.devices import Dummies
 from pyovn.vswitch.host.encrypted_tunnels import EncryptedTunnels
 from pyovn.vswitch.host.host_claim import RETRY_S, HostClaim
+from pyovn.vswitch.host.kernel_record import KernelRecord
 from pyovn.vswitch.host.link_worker import LinkWorker
 from pyovn.vswitch.host.port_devices import PortDevices
 from pyovn.vswitch.host.provider import Provider, ProviderContext
@@ -86,6 +88,7 @@ class SwitchTask:
         self._chosen = UseDatapath("")
         self._against_module = "--disable-system" if "disable-system" in process.options else ""
         self._claim = HostClaim(process.paths.rundir)
+        self._record = KernelRecord(process.paths.rundir)
         self._sessions = Sessions(process, switch, self.worker)
         self._held: list[OpenBridge | Connect] = []
         """The requests that wait for the worker's changes, so that controllers see all ports from the start."""
@@ -103,10 +106,8 @@ class SwitchTask:
         self._choosing = Chore(self.worker, self._choose_again)
         self.is_final = False
         """Whether to delete the kernel's datapath when this process exits."""
-        self.removes_guard = False
-        """Whether to remove the kernel module's guard and the tunnels' blocks when this process exits, because another
-        switch will follow.
-        """
+        self._cleaner: subprocess.Popen[bytes] | None = None
+        """The process that cleans the kernel if this one crashes. It exists if another switch will follow."""
         process.at_exit.append(self.close)
 
     def turn(self, now: float) -> bool:
@@ -129,6 +130,12 @@ class SwitchTask:
                     self._has_begun = True
                     self.worker.submit(self._provider.release_stale_ports)
                 self._provider.turn(now)
+                if self.switch.leads:
+                    self._record.follow(
+                        self._provider.datapath.connections,
+                        self.switch.applied.ct_limits,
+                        uses_module=isinstance(self._provider, ModuleProvider),
+                    )
             self._encrypted.turn()
         return self.worker.turn(now) or has_news
 
@@ -151,6 +158,11 @@ class SwitchTask:
         """The reason for each port of the kernel module that lacks the guard, by name."""
         return self._provider.guard.unguarded.copy() if isinstance(self._provider, ModuleProvider) else {}
 
+    def prepare_departure(self) -> None:
+        """Leave nothing in the kernel when this process ends, because Open vSwitch will follow. Raises `OSError`."""
+        if self._cleaner is None and self._dummies is None:
+            self._cleaner = start_cleaner(self._around.rundir)
+
     def close(self) -> None:
         """Close the provider and all sockets.
 
@@ -160,12 +172,16 @@ class SwitchTask:
         self.worker.close()
         self._links.close()
         if self._provider is not None:
-            # eBPF programs would go on forwarding beside the switch that follows.
-            must_vanish = self.removes_guard and isinstance(self._provider, EbpfProvider)
+            # Open vSwitch can take over the module's datapath, but not the eBPF datapath's devices.
+            must_vanish = self._cleaner is not None and isinstance(self._provider, EbpfProvider)
             self._provider.close(is_final=self.is_final or must_vanish)
-        if self.removes_guard and isinstance(self._provider, ModuleProvider):
-            remove_guard()
-        self._encrypted.close(lifts_blocks=self._dummies is None and (self.is_final or self.removes_guard))
+            if self.is_final or must_vanish:
+                self._record.clear()
+        self._encrypted.close(lifts_blocks=self._dummies is None and self.is_final)
+        if self._cleaner is not None:
+            # The next switch may start as soon as this process has ended, so do not leave the work to the cleaner.
+            clean_kernel(self._around.rundir)
+            self._cleaner.kill()
         self._intake.close()
         self._sessions.close()
         self._devices.close()
@@ -232,7 +248,7 @@ class SwitchTask:
         """
         if wanted.provider and self._devices.open and wanted.provider == self._chosen.provider:
             return
-        if wanted.provider and not wanted.bridges and (self._provider is not None or not has_leftovers(self._now())):
+        if wanted.provider and not wanted.bridges and (self._provider is not None or not self._has_leftovers()):
             return
         self._chosen = wanted._replace(reason=wanted.reason or self._against_module)
         if wanted.provider:
@@ -240,6 +256,9 @@ class SwitchTask:
         else:
             self._end(False)
             self._devices.open.clear()
+
+    def _has_leftovers(self) -> bool:
+        return self._record.uses_module or has_leftovers(self._now())
 
     def _choose(self) -> None:
         """Open the best provider. If it replaces another, move the devices and tunnels to it."""
