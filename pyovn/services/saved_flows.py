@@ -24,6 +24,8 @@ from pyovn.command_io.blocking import ConnectError, dial
 from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow.error import OpenFlowError
+from pyovn.openflow.large_groups import MANUFACTURER, safe_description_requests
+from pyovn.openflow.message import OF15
 from pyovn.openflow.message_registry import Message, encode
 from pyovn.openflow.messages.flow_entries import FlowEntry, flow_entries
 from pyovn.openflow.messages.session import FlowModTableId, SetFlowFormat
@@ -316,7 +318,8 @@ def _dump_groups(client: OpenFlowClient) -> Iterator[str]:
 
     All groups are first added without buckets, because they may refer to each other. A large one arrives in parts.
     """
-    groups = [group for reply in client.ask(of.GroupDescRequest(), of.GroupDescReply) for group in reply.groups]
+    replies = [reply for request in _group_requests(client) for reply in client.ask(request, of.GroupDescReply)]
+    groups = [group for reply in replies for group in reply.groups]
     for number in dict.fromkeys(group.group_id for group in groups):
         yield f"{_ADD_OR_MODIFY}group_id={number},type=all"
     previous = None
@@ -328,6 +331,16 @@ def _dump_groups(client: OpenFlowClient) -> Iterator[str]:
         else:
             yield _ADD_OR_MODIFY + text
         previous = group.group_id
+
+
+def _group_requests(client: OpenFlowClient) -> list[of.GroupDescRequest]:
+    """The requests for all groups, except those that would abort upstream's switch. A controller adds them again."""
+    (description,) = client.ask(of.DescRequest(), of.DescReply)
+    # Only OpenFlow 1.5 can ask for one group.
+    if description.manufacturer == MANUFACTURER or client.version < OF15:
+        return [of.GroupDescRequest()]
+    statistics = client.ask(of.GroupStatsRequest(), of.GroupStatsReply)
+    return safe_description_requests(group for reply in statistics for group in reply.groups)
 
 
 def _parse_group(line: str) -> of.GroupMod:

@@ -9,7 +9,7 @@ from pyovn.controller.rule import Rule, resubmit
 from pyovn.logical.tables import Table
 from pyovn.openflow.action import DELETE_LEARNED, Clone, Controller, Ct, Group, Learn, Meter, WriteActions
 from pyovn.openflow.connection import channel_pair
-from pyovn.openflow.large_groups import MAX_BUCKETS
+from pyovn.openflow.large_groups import MAX_BUCKETS, MAX_COUNTED_BUCKETS
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import (
     AggregateReply,
@@ -273,6 +273,15 @@ def test_large_group_is_written_again_without_asking_for_its_description():
     messages = first_update(restarted(rules, rules, [large, GroupDesc(6, GroupMod(GroupCommand.ADD, 6).type)]))
     assert [each.group_id for each in messages if isinstance(each, GroupDescRequest)] == [6]
     assert [each.group_id for each in messages if isinstance(each, GroupMod)] == [5]
+
+
+def test_upstreams_switch_is_not_asked_for_the_statistics_of_a_huge_group():
+    rules = [rule(1, Group(5))]
+    bench = restarted(rules, rules)
+    bench.switch.largest_group = lambda: MAX_COUNTED_BUCKETS + 1
+    messages = first_update(bench)
+    assert GroupStatsRequest() not in messages
+    assert (FlowCommand.ADD, 1) in flows(messages)
 
 
 def test_learned_flows_stay_only_while_their_learn_action_is_unchanged():

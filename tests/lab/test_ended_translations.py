@@ -50,14 +50,22 @@ def net(request):
     return net
 
 
-def test_floating_ip_takes_its_traffic_to_the_new_owner(net):
+def change_while_stopped(net, words):
+    net.stop("node1", "ovn-controller")
+    nbctl(net, words)
+    net.start("node1", "ovn-controller")
+    settle(net)
+
+
+@pytest.mark.parametrize("change", [nbctl, change_while_stopped])
+def test_floating_ip_takes_its_traffic_to_the_new_owner(net, change):
     nbctl(net, f"lr-nat-add r1 dnat_and_snat {FLOATING} 10.0.0.1")
     outsider = Client(net, "out")
     former_owner = Client(net, "vm1")
     assert outsider.ask(FLOATING).startswith("vm1")
     assert FLOATING in former_owner.ask(OUTSIDE)
 
-    nbctl(net, f"lr-nat-del r1 dnat_and_snat {FLOATING} -- lr-nat-add r1 dnat_and_snat {FLOATING} 10.0.0.2")
+    change(net, f"lr-nat-del r1 dnat_and_snat {FLOATING} -- lr-nat-add r1 dnat_and_snat {FLOATING} 10.0.0.2")
     assert outsider.ask(FLOATING).startswith("vm2")
     assert "10.0.0.1" in former_owner.ask(OUTSIDE)
 
@@ -73,6 +81,7 @@ def test_subnet_continues_under_its_new_address_unless_the_zone_may_be_the_hosts
         assert "192.0.2.61" in client.ask(OUTSIDE)
 
 
+@pytest.mark.parametrize("make", [nbctl, change_while_stopped])
 @pytest.mark.parametrize(
     "change",
     [
@@ -83,7 +92,7 @@ def test_subnet_continues_under_its_new_address_unless_the_zone_may_be_the_hosts
         "lrp-set-gateway-chassis r1-up node2 100",
     ],
 )
-def test_other_changes_end_no_connection(change):
+def test_other_changes_end_no_connection(change, make):
     net = provider_network()
     serve(net, "vm1", "out")
     nbctl(net, f"lr-nat-add r1 dnat_and_snat {FLOATING} 10.0.0.1 -- lr-nat-add r1 snat 192.0.2.60 10.0.0.0/24")
@@ -95,5 +104,5 @@ def test_other_changes_end_no_connection(change):
 
     before = translated()
     nat = net.must("node1", f"ovn-nbctl --bare --columns=_uuid find NAT external_ip={FLOATING}").strip()
-    nbctl(net, change.format(nat=nat))
+    make(net, change.format(nat=nat))
     assert len(before) >= 2 and translated() == before

@@ -24,8 +24,7 @@ from pyovn.controller.physical.hairpin import (
     parse_address,
     udp_backend_of,
 )
-from pyovn.controller.rule import RuleKey
-from pyovn.openflow.message import CtFlush, CtTuple
+from pyovn.openflow.message import CtFlush, CtTuple, FlowStats
 from pyovn.query import Engine, each, index
 from pyovn.schemas import sb, vswitch
 
@@ -73,13 +72,13 @@ _BY_ADDRESSES = index((sb.LoadBalancer, _by_addresses))
 """The UDP backends, keyed by IP version, VIP and backend address."""
 
 
-def former_backends(obsolete: Iterable[RuleKey]) -> list[UdpBackend]:
+def former_backends(outdated: Iterable[FlowStats]) -> list[UdpBackend]:
     """The backends that may have left while ovn-controller was stopped.
 
-    `obsolete` are the flows that it has found in the switch and no longer wants. Each backend has a hairpin flow, so no
+    `outdated` are the flows that it has found in the switch and no longer wants. Each backend has a hairpin flow, so no
     list of backends needs to be stored. These flows name no datapath.
     """
-    return [UdpBackend(pair, frozenset()) for pair in map(udp_backend_of, obsolete) if pair]
+    return [UdpBackend(pair, frozenset()) for pair in map(udp_backend_of, outdated) if pair]
 
 
 def flushes(db: Engine, lost: UdpBackend) -> list[CtFlush]:

@@ -15,6 +15,11 @@ from pyovn.schemas import sb
 DROP = 1
 
 
+def largest_group(allocators: Allocators) -> int:
+    """The number of buckets in the largest group."""
+    return max((len(spec.buckets) for spec in allocators.groups.things.values()), default=0)
+
+
 def group_mod(allocators: Allocators, number: int) -> GroupMod:
     """The message that adds a select group."""
     spec = allocators.groups.things[number]

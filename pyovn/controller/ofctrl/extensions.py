@@ -14,6 +14,7 @@ from pyovn.controller.facts import SwitchFeatures
 from pyovn.controller.rule import bits
 from pyovn.logical.features import FLUSH_LABELS, SAMPLE_REGISTERS
 from pyovn.openflow.action import Sample
+from pyovn.openflow.large_groups import MANUFACTURER
 from pyovn.openflow.message import BarrierRequest, CtFlush, DescReply, DescRequest, FlowCommand, FlowMod, Message
 
 _NO_COOKIE = 1 << 63
@@ -33,6 +34,7 @@ class ExtensionTrial:
 
     def __init__(self, send: Callable[[Message], int]) -> None:
         self.result: SwitchFeatures | None = None
+        self.is_pyovn = False
         self._supported = {SAMPLE_REGISTERS, FLUSH_LABELS}
         self._version = ""
         self._trial = send(SAMPLE_TRIAL)
@@ -48,6 +50,7 @@ class ExtensionTrial:
             self._supported.clear()
         elif isinstance(message, DescReply):
             self._version = message.software
+            self.is_pyovn = message.manufacturer == MANUFACTURER
         elif xid == self._barrier:
             if release_of(self._version) and not is_older_version(self._version, FILTERED_FLUSH):
                 self._supported.add(FLUSH_LABELS)

@@ -47,7 +47,7 @@ from pyovn.core.machine import NEVER
 from pyovn.core.value import replace
 from pyovn.openflow.action import DELETE_LEARNED, Actions, Clone, Controller, Ct, Group, Learn, Meter, WriteActions
 from pyovn.openflow.connection import Channel, StreamChannel
-from pyovn.openflow.large_groups import in_parts
+from pyovn.openflow.large_groups import MAX_COUNTED_BUCKETS, in_parts
 from pyovn.openflow.message import (
     ALL_GROUPS,
     ALL_TABLES,
@@ -138,6 +138,8 @@ class OpenFlowSession:
         self.desired = Desired()
         self.packets: list[PacketIn] = []
         self.counts: list[FlowStats] = []
+        self.largest_group: Callable[[], int] = int
+        """Returns the number of buckets in the largest wanted group."""
         self.phase = Phase.DOWN
         self.confirmed = 0
         """The number of the last flow update that ovs-vswitchd has confirmed."""
@@ -150,7 +152,7 @@ class OpenFlowSession:
         """Connections to flush with the next update."""
         self._unconfirmed_flushes: dict[CtFlush, int] = {}
         """The flush requests that ovs-vswitchd has not confirmed yet, each with the number of its update."""
-        self._obsolete: list[RuleKey] = []
+        self._outdated: list[FlowStats] = []
         self._unused: list[tuple[Resource, int]] = []
         """The groups and meters that no installed flow uses any more."""
 
@@ -374,10 +376,10 @@ class OpenFlowSession:
         packets, self.packets = self.packets, []
         return packets
 
-    def take_obsolete(self) -> list[RuleKey]:
+    def take_outdated(self) -> list[FlowStats]:
         """The unwanted flows that were found in the bridge at the start of a session, since the last call."""
-        obsolete, self._obsolete = self._obsolete, []
-        return obsolete
+        outdated, self._outdated = self._outdated, []
+        return outdated
 
     def take_counts(self) -> list[FlowStats]:
         """The flow statistics received since the last call."""
@@ -416,7 +418,7 @@ class OpenFlowSession:
     def _next_update(self, now: float) -> Iterator[None] | None:
         """The steps of the next update, or None if there is nothing to send yet."""
         if self.phase is Phase.READY:
-            if self._has_flows:
+            if self._has_flows and self._can_survey():
                 self._begin_survey()
             elif self._retry_at == NEVER or now >= self._retry_at:
                 return self._replace(None)
@@ -436,6 +438,11 @@ class OpenFlowSession:
     def _has_flushes(self) -> bool:
         """Whether any request to flush connections or a zone has yet to be sent."""
         return bool(self.ended) or None in self.stale.values()
+
+    def _can_survey(self) -> bool:
+        """Whether the switch is likely to survive a request for its groups (see `large_groups.py`)."""
+        is_pyovn = self._extensions is not None and self._extensions.is_pyovn
+        return is_pyovn or self.largest_group() <= MAX_COUNTED_BUCKETS
 
     def _begin_survey(self) -> None:
         self.phase = Phase.SURVEY
@@ -602,7 +609,7 @@ class OpenFlowSession:
         )
         self._survey = None
         self._installed_meters = set(survey.meters)
-        self._obsolete += survey.surplus
+        self._outdated += survey.outdated
 
         def is_obsolete_or_missing(difference: Difference) -> bool:
             key, _, content = difference

@@ -46,6 +46,8 @@ class Survey:
         self.missing = set(desired.rules)
         """The keys (table, priority, match) of the desired flows that the bridge lacks."""
         self.surplus: list[RuleKey] = []
+        self.outdated: list[FlowStats] = []
+        """The bridge's flows that are unwanted, or have other actions than they should. Learned flows are left out."""
         self.groups: dict[int, GroupDesc | None] = {}
         """The bridge's groups. One that is too large to be read has None."""
         self.meters: set[int] = set()
@@ -85,6 +87,9 @@ class Survey:
             self._learned.setdefault((flow.table, flow.cookie), []).append(key)
         elif wanted is None:
             self.surplus.append(key)
+            self.outdated.append(flow)
+        elif wanted.actions != flow.actions:
+            self.outdated.append(flow)
         elif wanted == Content(flow.actions, flow.cookie) and not (flow.idle_timeout or flow.hard_timeout):
             self.missing.discard(key)
 

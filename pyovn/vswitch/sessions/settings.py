@@ -5,6 +5,7 @@ from __future__ import annotations
 from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
+from pyovn.openflow.large_groups import MANUFACTURER
 from pyovn.openflow.message import Message
 from pyovn.openflow.messages.switch import INVALID_TTL_TO_CONTROLLER
 from pyovn.vswitch.model.bridge import FragmentMode
@@ -116,7 +117,7 @@ HANDLERS: Handlers = {
     ),
     of.EchoRequest: lambda call, message: of.EchoReply(message.data),
     of.BarrierRequest: _barrier,
-    of.DescRequest: lambda call, message: of.DescReply("pyovn", "Open vSwitch", VERSION, "None", "None"),
+    of.DescRequest: lambda call, message: of.DescReply(MANUFACTURER, "Open vSwitch", VERSION, "None", "None"),
     of.FeaturesRequest: _features,
     of.GetConfigRequest: _get_config,
     of.SetConfig: _set_config,

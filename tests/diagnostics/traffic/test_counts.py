@@ -73,6 +73,15 @@ def test_each_backend_has_the_connections_that_it_received(shared):
     assert increases(before, after, (first, second)) == {first: len(received), second: 12 - len(received)}
 
 
+@pytest.mark.ci_only
+def test_backends_are_counted_although_their_group_exceeds_a_message(cloud):
+    backends = [f"10.0.2.2:{port}" for port in range(1000, 2000)]
+    cloud.nbctl(f"lb-add large 10.0.9.77:80 {','.join(backends)} tcp -- ls-lb-add web large")
+    cloud.scrape()
+    samples = cloud.send("vm1", connect("10.0.9.77:80", 5))
+    assert total(samples, "backend_connections vip=10.0.9.77:80") == 5
+
+
 def test_long_connection_counts_once(cloud):
     for name in ("db1", "db2"):
         cloud.net.vms[name].serve(80, reply=b"x" * 20_000)

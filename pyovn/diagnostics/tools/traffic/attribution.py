@@ -27,6 +27,7 @@ class Attribution:
         self.ports = Ports(self._rows)
         self._floating_ips = FloatingIps(self._rows)
         self._balancers = Balancers(self._rows)
+        self.most_backends = self._balancers.most_backends
         self._acls = Acls(self._rows)
         self._counted: dict[int, dict[FlowOrigin, tuple[Series, ...]]] = {}
         self._labels: dict[Subject, Labels | None] = {}

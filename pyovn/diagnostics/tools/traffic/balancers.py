@@ -61,6 +61,7 @@ class Balancers:
                 self._by_address[split_port(owner.vip)[0]].append(self._by_owner[owner])
                 self._backends[owner] = backends
         self._backend_sets: dict[Vip, set[str]] = {}
+        self.most_backends = max((backends.count(",") + 1 for backends in self._backends.values()), default=0)
 
     def counted_on(self, datapath: str) -> Iterator[tuple[sb.LogicalFlow, tuple[Series, ...]]]:
         """The logical flows of a datapath that count for VIPs, each with its series."""

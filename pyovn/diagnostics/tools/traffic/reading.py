@@ -17,11 +17,14 @@ from pyovn.diagnostics.tools.traffic.ports import METADATA
 from pyovn.diagnostics.tools.traffic.series import Amount, Count, Kind, Series, Vip, subject_of
 from pyovn.logical.tables import Table
 from pyovn.openflow.action import Actions, Ct, Group, Nat
-from pyovn.openflow.large_groups import safe_description_requests
+from pyovn.openflow.large_groups import MANUFACTURER, MAX_COUNTED_BUCKETS, joined, safe_description_requests
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import (
+    DescRequest,
     FlowStats,
     FlowStatsRequest,
+    GroupDesc,
+    GroupDescRequest,
     GroupStats,
     GroupStatsRequest,
     Message,
@@ -111,7 +114,8 @@ def read(switch: Switch, attribution: Attribution, clock: Callable[[], float]) -
                 vips_by_group[group].update(_vips_of(sample))
 
     if vips_by_group:
-        samples += _buckets(switch, vips_by_group, lambda: clock() - began)
+        statistics, descriptions = _read_groups(switch, attribution.most_backends)
+        samples += _buckets(statistics, descriptions, vips_by_group, clock() - began)
     return Reading(samples, began, clock())
 
 
@@ -136,13 +140,26 @@ def _vips_of(sample: Sample) -> list[Vip]:
     return [owner for series in sample.series for owner in series.subject.owners if isinstance(owner, Vip)]
 
 
-def _buckets(switch: Switch, vips_by_group: dict[int, set[Vip]], elapsed_s: Callable[[], float]) -> Iterator[Sample]:
+def _read_groups(switch: Switch, most_backends: int) -> tuple[list[GroupStats], list[GroupDesc]]:
+    """The statistics and descriptions of all groups, except those that would abort upstream's switch."""
+    ((description,),) = switch.ask([DescRequest()])
+    is_pyovn = description.manufacturer == MANUFACTURER
+    if not is_pyovn and most_backends > MAX_COUNTED_BUCKETS:
+        return [], []
+    statistics = joined(_groups_of(switch.ask([GroupStatsRequest()])))
+    requests = [GroupDescRequest()] if is_pyovn else safe_description_requests(statistics)
+    return statistics, joined(_groups_of(switch.ask(requests)))
+
+
+def _groups_of(replies: Iterable[Iterable[Any]]) -> Iterator[Any]:
+    return (group for parts in replies for part in parts for group in part.groups)
+
+
+def _buckets(
+    statistics: list[GroupStats], descriptions: list[GroupDesc], vips_by_group: dict[int, set[Vip]], reading_s: float
+) -> Iterator[Sample]:
     """The samples of the backends, and of the buckets for other purposes, from which a backend might inherit."""
-    (statistics_parts,) = switch.ask([GroupStatsRequest()])
-    statistics = [group for part in statistics_parts for group in part.groups]
-    descriptions = switch.ask(safe_description_requests(statistics))
-    reading_s = elapsed_s()
-    buckets = {group.group_id: group.buckets for parts in descriptions for part in parts for group in part.groups}
+    buckets = {group.group_id: group.buckets for group in descriptions}
     for group in statistics:
         # The number of a group that is newer than the reading may have meant another group when the flows were read.
         if _age_of(group) < reading_s:
