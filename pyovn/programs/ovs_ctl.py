@@ -15,6 +15,7 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
 from pyovn.command_io.ending import entry_point
+from pyovn.core.role import reach_packages
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 from pyovn.services import commands, identity, service, standby, systemd
 from pyovn.services.command_line import check_restart, folders, run_command, start, stop, unknown_command
@@ -307,6 +308,7 @@ class Control:
 
     def remove_guard(self) -> None:
         """Let a running switch clean the kernel when it ends. Otherwise clean it now."""
+        reach_packages()
         from pyovn.vswitch.host.departure import clean_kernel
 
         try:
