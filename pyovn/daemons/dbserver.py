@@ -314,9 +314,9 @@ class DatabaseServer:
         name = database.schema.name
         if wanted.name != name:
             raise OvsdbError("invalid parameters", f"the new schema is for {wanted.name}, but the database is {name}")
-        for file in self.files.values():
-            file.group.finish()
         while self._compactions:
+            for file in self.files.values():
+                file.group.finish()
             self._compact_some()
         file = self.files[name]
         try:

@@ -25,7 +25,9 @@ class MemoryFile:
         """Record the synced length in `storage.synced`."""
         if self.storage.fail_sync is not None:
             raise self.storage.fail_sync
-        self.storage.synced[self.path] = len(self.data)
+        for path, data in self.storage.files.items():
+            if data is self.data:
+                self.storage.synced[path] = len(data)
 
     def truncate(self, length: int) -> None:
         if self.storage.fail_truncate is not None:
@@ -75,6 +77,7 @@ class MemoryStorage:
         if self.fail_replace is not None:
             raise self.fail_replace
         self.files[path] = self.files.pop(by)
+        self.synced[path] = self.synced.pop(by)
 
     def sync_folder(self, path: str) -> None:
         """Does nothing, because this storage does not simulate crashes."""

@@ -16,6 +16,7 @@ from pyovn.ovsdb.engine.database import Committed
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.protocol.jsonrpc import Reply, Request
 from pyovn.ovsdb.storage.database_file import World, create_file, load, open_file
+from pyovn.ovsdb.storage.group_commit import Stage
 from pyovn.ovsdb.storage.sync_rules import OPT_OUT, sync_rule
 from pyovn.schemas import sb
 from tests.ovsdb.memory_storage import MemoryStorage
@@ -144,6 +145,26 @@ def test_slow_disk_delays_the_writers_but_no_reader_and_no_probe() -> None:
     site.settle()
     assert list(replies(first)) == [7, "write", "read"] and {"name": "house1"} in replies(first)["read"][0]["rows"]
     assert site.after_power_failure() == {"house1", "house2"} and watcher.updates()
+
+
+def test_compaction_on_a_slow_disk_delays_no_reader_and_loses_no_write() -> None:
+    site = Site(2)
+    writer, reader = site.clients
+    site.is_slow = True
+    written = set()
+    for number, _ in enumerate(site.file.compaction("slowly")):
+        if site.file.group.stage is not Stage.SYNCING:
+            continue
+        written.add(f"house{number}")
+        transact(writer, str(number), *build(f"house{number}"))
+        transact(reader, str(number), SELECT)
+        site.turn()
+        assert str(number) in replies(reader) and str(number) not in replies(writer)
+        site.settle()
+        assert not has_error(replies(writer)[str(number)])
+        site.is_slow = True
+    assert len(written) >= 2 and b"slowly" in site.storage.files["db"]
+    assert site.after_power_failure() == written
 
 
 @pytest.mark.parametrize("is_slow", [False, True])

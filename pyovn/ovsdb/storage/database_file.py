@@ -10,6 +10,7 @@ import contextlib
 import io
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, BinaryIO, NamedTuple
 
 import msgspec
@@ -145,17 +146,29 @@ class DatabaseFile:
             pieces.append(piece)
             total.add(piece)
             yield
-        with _replacement(storage, self.path) as file:
+        on_disk = self.group.run_between_groups
+        with contextlib.ExitStack() as replacing:
+            file = replacing.enter_context(_replacement(storage, self.path))
             end = 0
             for data in pieces_of_file(self.database, pieces, total):
-                end += _write(file, data)
+                yield from on_disk(partial(_write, file, data))
+                end += len(data)
                 yield
             while len(late) > LATE_RECORDS:
-                end += _write(file, b"".join(late[:LATE_RECORDS]))
+                data = b"".join(late[:LATE_RECORDS])
                 del late[:LATE_RECORDS]
+                yield from on_disk(partial(_write, file, data))
+                end += len(data)
                 yield
-            end += _write(file, b"".join(late))
-        self._use(file, end)
+
+            def change_files() -> None:
+                last = b"".join(late)
+                with replacing.pop_all():
+                    _write(file, last)
+                self._use(file, end + len(last))
+
+            # No commit may come between the last write and the change of files.
+            yield from on_disk(change_files)
 
     def convert(self, schema: DatabaseSchema) -> Database:
         """Convert the database to another schema: a new database with the same rows replaces this one.
@@ -362,11 +375,10 @@ def _new_file(storage: Storage, path: str) -> Iterator[File]:
         raise
 
 
-def _write(file: File, data: bytes) -> int:
-    """Write to a file and sync it; returns the number of bytes."""
+def _write(file: File, data: bytes) -> None:
+    """Write to a file and sync it."""
     file.append(data)
     file.sync()
-    return len(data)
 
 
 def io_error(path: str, what: str, error: OSError) -> OvsdbError:

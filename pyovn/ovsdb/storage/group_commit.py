@@ -10,11 +10,13 @@ tells no listener, and the server holds their replies back. One sync then covers
 
 A sync usually ends within `PATIENCE_S`, and the group then goes from COLLECTING straight back to IDLE. Only on a slow
 disk are its changes taken out of memory for the time of the sync. If the sync fails, they stay out.
+
+A compaction's work on the disk uses the stage SYNCING too, with no changes.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from enum import Enum
 from typing import Protocol
@@ -88,6 +90,32 @@ class GroupCommit:
                 self.stage = Stage.SYNCING
         if self._running is None or self._running.done():
             self.finish()
+
+    def run_between_groups(self, work: Callable[[], None]) -> Iterator[None]:
+        """Do work on the disk while writes wait, and raise its exception. Take each step only in the stage IDLE."""
+        if self.in_background is None:
+            work()
+            return
+        errors: list[Exception] = []
+
+        def attempt() -> None:
+            try:
+                work()
+            except Exception as error:
+                errors.append(error)
+
+        running = self.in_background(attempt)
+        with suppress(TimeoutError):
+            running.result(PATIENCE_S)
+        if not running.done():
+            self._running = running
+            self.stage = Stage.SYNCING
+            yield
+            self.finish()
+            # Let the writes that have waited go before the next work.
+            yield
+        if errors:
+            raise errors.pop()
 
     def finish(self) -> None:
         """End the group, however long its sync takes."""
