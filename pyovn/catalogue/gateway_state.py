@@ -35,6 +35,12 @@ class CopyingState(msgspec.Struct, frozen=True, kw_only=True):
     zones_to_send: int
     zones_to_receive: int
     """The conntrack zones whose first copy is incomplete."""
+    missing: int = 0
+    """The originals of which the next gateway's table has no copy, because it is too full or has a conflict."""
+    zones_to_hand_over: int = 0
+    """The conntrack zones that have moved away, and whose new gateway has not confirmed their last connections."""
+    lost: int = 0
+    """The connections that did not reach their new gateway, in all moves away from this one."""
 
 
 class GatewayState(msgspec.Struct, frozen=True, kw_only=True):

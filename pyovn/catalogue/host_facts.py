@@ -176,6 +176,10 @@ class StandbyWithoutCopies(_Fact, frozen=True):
     """A gateway copies connections, but its next gateway does not."""
 
 
+class MissingCopies(_Fact, frozen=True):
+    """The table of a gateway's next gateway lacks copies of connections."""
+
+
 class SharedChassisName(_Fact, frozen=True):
     pass
 
@@ -212,6 +216,7 @@ HostFact = (
     | RecoveringUplink
     | AwaitedCopies
     | StandbyWithoutCopies
+    | MissingCopies
     | SharedChassisName
     | SharedRoutingTable
 )
@@ -283,6 +288,9 @@ def fix_for(fact: HostFact) -> Fix:
             return command("pyovn", "doctor", advice=advice)
         case SharedRoutingTable():
             return nbctl("set", "Logical_Router", Blank("ROUTER"), "options:dynamic-routing-vrf-id=" + Blank("TABLE"))
+        case MissingCopies():
+            advice = "it counts them; enlarge that gateway's table with dpctl/ct-set-maxconns or nf_conntrack_max"
+            return command("ovn-appctl", "-t", "ovn-controller", GATEWAY_STATUS, advice=advice)
         case StandbyWithoutCopies():
             advice = "on each gateway; all need pyovn's ovn-controller and ovn-copy-connections"
             return command("ovn-appctl", "-t", "ovn-controller", GATEWAY_STATUS, advice=advice)

@@ -6,7 +6,17 @@ from collections.abc import Callable, Iterator
 
 from pyovn.catalogue.gateway_state import GatewayState
 from pyovn.commands.call import Call
-from pyovn.commands.gateway_wait import DONE, OPTIONS, UNFINISHED, Outcome, carry_out, is_settled, states
+from pyovn.commands.gateway_wait import (
+    DONE,
+    OPTIONS,
+    UNFINISHED,
+    Outcome,
+    carry_out,
+    is_settled,
+    lost_connections,
+    missing_copies,
+    states,
+)
 from pyovn.commands.syntax import Syntax
 from pyovn.core.listing import counted, some_of
 from pyovn.diagnostics.tools.doctor.system import System
@@ -19,7 +29,10 @@ usage: pyovn drain [OPTIONS]
 Moves this gateway's routers and external ports to its standbys, and waits until they have claimed them.
 The gateway stays drained, also through a reboot, until you run `pyovn undrain`. VMs do not move.
 """
-NOTES = "The exit status is 0 if no gateway port is left on this host, 1 if one is or may be, and 2 after an error."
+NOTES = """\
+The exit status is 0 if no gateway port is left on this host, 1 if one is or may be, and 2 after an error.
+It is also 1 if the standbys lack copies of connections. If that is known beforehand, nothing moves.
+"""
 SYNTAX = Syntax(USAGE, OPTIONS, NOTES)
 BLOCKED_S = 3.0
 """An obstacle that lasts this long ends the wait."""
@@ -32,11 +45,17 @@ def run(call: Call) -> int:
 def _drain(system: System, timeout_s: int) -> Outcome:
     # Ask first, so that a controller that would ignore the setting does not get it.
     before = read_state(system)
+    if missing_copies(before) and not before.is_drained:
+        # A conflict with another entry may pass.
+        before = next((each for each in states(system, int(BLOCKED_S)) if not missing_copies(each)), before)
+        if missing_copies(before):
+            return Outcome(UNFINISHED, before, list(_refusal(before)))
     system.run("ovs-vsctl", "--no-wait", "set", "Open_vSwitch", ".", f"external_ids:{HostIds.ovn_gateway_drain}=true")
 
     state = await_move(system, timeout_s, _has_let_go) or before
     is_empty = _has_let_go(state) and state.has_database and not (state.ports or state.moving_ports)
-    return Outcome(DONE if is_empty else UNFINISHED, state, list(_drain_report(before, state, is_empty=is_empty)))
+    is_clean = is_empty and is_settled(state) and not lost_connections(before, state)
+    return Outcome(DONE if is_clean else UNFINISHED, state, list(_drain_report(before, state, is_empty=is_empty)))
 
 
 def await_move(system: System, timeout_s: int, has_let_go: Callable[[GatewayState], bool]) -> GatewayState | None:
@@ -55,6 +74,11 @@ def await_move(system: System, timeout_s: int, has_let_go: Callable[[GatewayStat
     return state
 
 
+def _refusal(state: GatewayState) -> Iterator[str]:
+    yield f"a drain would break {counted(missing_copies(state), 'connection')}, whose copies do not fit the standbys"
+    yield f"This gateway is not drained. Run `pyovn doctor`, or set {HostIds.ovn_gateway_drain}=true to drain anyway."
+
+
 def _has_let_go(state: GatewayState) -> bool:
     return state.is_drained and state.is_yielding and state.has_flows
 
@@ -70,8 +94,12 @@ def _drain_report(before: GatewayState, state: GatewayState, *, is_empty: bool) 
         staying.setdefault(port.obstacle, []).append(port.name)
     for obstacle, names in staying.items():
         yield f"still here: {some_of(names)}" + (f", because {obstacle}" if obstacle else "")
-    if not is_settled(state):
+    if state.moving_ports and state.has_database:
         yield f"not yet claimed by a gateway: {some_of(state.moving_ports)}"
+    elif not is_settled(state):
+        yield "the new gateways have not yet confirmed the last connections"
+    if lost := lost_connections(before, state):
+        yield f"not copied, and probably broken: {counted(lost, 'connection')}"
     if state.vm_ports:
         yield f"not moved by a drain: {counted(state.vm_ports, 'VM port')}"
 

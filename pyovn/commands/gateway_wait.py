@@ -56,5 +56,17 @@ def states(system: System, timeout_s: int) -> Iterator[GatewayState]:
 
 
 def is_settled(state: GatewayState) -> bool:
-    """Whether all claims have arrived, or none can."""
-    return not (state.moving_ports and state.has_database)
+    """Whether all claims have arrived, or none can, and the new gateways have the connections."""
+    is_handing_over = state.copying is not None and state.copying.zones_to_hand_over
+    return not (is_handing_over or (state.moving_ports and state.has_database))
+
+
+def missing_copies(state: GatewayState) -> int:
+    return state.copying.missing if state.copying else 0
+
+
+def lost_connections(before: GatewayState, after: GatewayState) -> int:
+    """The number of connections that did not reach their new gateways between two states."""
+    if after.copying is None:
+        return 0
+    return max(after.copying.lost - (before.copying.lost if before.copying else 0), 0)

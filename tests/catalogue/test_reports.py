@@ -47,6 +47,7 @@ STORED_FACTS = [
     '{"fact":"RecoveringUplink"}',
     '{"fact":"AwaitedCopies"}',
     '{"fact":"StandbyWithoutCopies"}',
+    '{"fact":"MissingCopies"}',
     '{"fact":"SharedChassisName"}',
     '{"fact":"SharedRoutingTable"}',
 ]

@@ -53,6 +53,7 @@ CASES = {
         {"ovn_gateway_yielding": "0x10 1x9", "ovn_gateway_drained": drained} for drained in ("0x20", "1x20")
     ),
     "OvnGatewayCannotYield": ({"ovn_gateway_blocked": "0x10 1x9"}, {"ovn_gateway_blocked": "0x19 1"}),
+    "OvnGatewayCopiesMissing": ({"ovn_gateway_missing_copies": "0x10 7x9"}, {"ovn_gateway_missing_copies": "0x18 7 7"}),
     "OvnGatewayLeftDrained": ({"ovn_gateway_drained": "1x1500"}, {"ovn_gateway_drained": "0x100 1x1400"}),
     "OvnUnderlayDown": ({"ovn_underlay_up": "1x10 0x9"}, {"ovn_underlay_up": "1x19 0"}),
     "OvnNorthdLagging": ({NORTH: "1+1x20", SOUTH: "5x20"}, {NORTH: "10+10x20", SOUTH: "9+10x20"}),

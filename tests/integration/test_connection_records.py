@@ -8,13 +8,15 @@ from random import Random
 import pytest
 
 from pyovn.controller.copying.table import Write
-from pyovn.controller.kernel.conntrack_table import KernelTable
+from pyovn.controller.kernel.conntrack_table import SETTINGS, KernelTable
 from pyovn.packet import connection_record
-from pyovn.packet.connection_record import Change, Ends, Fields
+from pyovn.packet.connection_record import OWN_TIMEOUT, Change, Ends, Fields, Found, Progress, key_of
 from pyovn.packet.flow import TCP, UDP
 from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.vswitch.datapath.ebpf.connections import KernelConnections
 from pyovn.vswitch.datapath.ebpf.kernel import Kernel
+from pyovn.vswitch.datapath.ebpf.program import changes
+from pyovn.vswitch.sessions.connection_records import write_record
 from tests.integration.needs import need
 from tests.vswitch.board import make_board
 from tests.waiting import eventually
@@ -28,17 +30,24 @@ class InSwitch:
     def __init__(self, connections):
         self.connections = connections
         self._records = connections.records
+        self._position = 0
 
     def write(self, change, records, timeout_s=LONG_S):
         """Returns the refused records."""
-        refused = []
-        for record in records:
-            now = time.monotonic()
-            if change is Change.REMOVE:
-                self._records.remove(record, now)
-            elif not self._records.renew(record, timeout_s, now) and change is Change.ADD:
-                refused += [] if self._records.add(record, timeout_s, now) else [record]
-        return refused
+        return [each for each in records if not write_record(self._records, change, each, timeout_s, time.monotonic())]
+
+    def poll(self):
+        events, self._position = self._records.events(self._position, time.monotonic())
+        return events, self._records.usage()
+
+    def look_up(self, keys):
+        return list(filter(None, (self._records.find(key, time.monotonic()) for key in keys)))
+
+    def timeouts(self):
+        return sorted(each.timeout_s for each in self.connections.dump(None, time.monotonic()) if each)
+
+    def set_timeouts(self, tcp_s, udp_s):
+        self.connections.set_timeouts({1: {"tcp_established": tcp_s, "udp_multiple": udp_s}})
 
     def lasting(self, *zones):
         found = []
@@ -57,13 +66,30 @@ class InLinux:
 
     def write(self, change, records, timeout_s=LONG_S):
         self.table.write(Write(change, records, timeout_s))
-        return self.table.turn()[0]
+        return self.table.turn().refused
+
+    def poll(self):
+        self.table.poll()
+        events, _, usage = self.table.turn().polled
+        return events, usage
+
+    def look_up(self, keys):
+        self.table.look_up(keys)
+        return self.table.turn().found
+
+    def timeouts(self):
+        lines = subprocess.check_output(["conntrack", "-L"], text=True, stderr=subprocess.DEVNULL).splitlines()
+        return sorted(int(line.split()[2]) for line in lines)
+
+    def set_timeouts(self, tcp_s, udp_s):
+        (SETTINGS / "nf_conntrack_tcp_timeout_established").write_text(str(tcp_s))
+        (SETTINGS / "nf_conntrack_udp_timeout_stream").write_text(str(udp_s))
 
     def lasting(self, *zones):
         found = []
         while True:
             self.table.scan(zones)
-            _, part = self.table.turn()
+            part = self.table.turn().scanned
             found += part.records
             if part.is_last:
                 return sorted(found)
@@ -138,7 +164,8 @@ def test_another_entry_with_the_same_tuple_is_left_alone(table):
     table.write(Change.ADD, [live])
     for rival in (record(1, outer_port=9), record(1, mark=77)):
         assert table.write(Change.ADD, [rival]) == [rival]
-        table.write(Change.RENEW, [rival], 0)
+        assert table.write(Change.ADOPT, [rival]) == [rival]
+        table.write(Change.RENEW, [rival], 1)
         table.write(Change.REMOVE, [rival])
         assert table.lasting(1) == [live]
     assert table.write(Change.ADD, [live]) == []
@@ -150,6 +177,41 @@ def test_renewal_sets_the_timeout_and_revives_nothing(table):
     table.write(Change.RENEW, [expiring, absent], 1)
     table.write(Change.RENEW, [kept, absent])
     eventually(lambda: table.lasting(1) == [kept])
+
+
+def test_takeover_gives_the_tables_own_timeouts(table):
+    need("conntrack")
+    records = {connection_record.protocol_of(each): each for each in map(record, range(10))}.values()
+    table.set_timeouts(tcp_s=7000, udp_s=3000)
+    table.write(Change.ADD, list(records))
+    table.write(Change.RENEW, list(records), OWN_TIMEOUT)
+    assert table.timeouts() == [pytest.approx(3000, abs=100), pytest.approx(7000, abs=100)]
+
+
+def test_events_name_the_added_and_the_removed_connections(table):
+    events, before = table.poll()
+    assert events.are_lost
+
+    records = [record(number) for number in range(20)]
+    keys = list(map(key_of, records))
+    table.write(Change.ADD, records)
+    table.write(Change.REMOVE, records[:5])
+    events, usage = table.poll()
+    assert list(zip(events.keys, events.ended)) == [(key, False) for key in keys] + [(key, True) for key in keys[:5]]
+    assert not events.are_lost
+    assert usage.used - before.used == 15 < usage.size
+    assert table.look_up(keys) == [Found(each, Progress.LASTING) for each in records[5:]]
+    assert not table.poll()[0].keys
+
+
+@pytest.mark.parametrize("name", ["python", "ebpf"])
+def test_reader_that_falls_behind_learns_of_it(request, name):
+    table = request.getfixturevalue(name)
+    table.poll()
+    table.write(Change.ADD, [record(1)])
+    table._position -= changes.LENGTH
+    assert table.poll()[0].are_lost
+    assert not table.poll()[0].are_lost
 
 
 @pytest.mark.parametrize("name", ["python", "ebpf"])

@@ -194,6 +194,10 @@ OTHERS: list[tuple[Message, set[int]]] = [
     (records.LastingReply(7, 1, RECORD), ALL),
     (records.ConnectionsMod(1, 600, RECORD), ALL),
     (records.ConnectionsModReply(RECORD), ALL),
+    (records.EventsRequest(7), ALL),
+    (records.EventsReply(8, 10, 400, 1, connection_record.key_of(RECORD) + b"\1"), ALL),
+    (records.LookupRequest(connection_record.key_of(RECORD)), ALL),
+    (records.LookupReply(RECORD + b"\2"), ALL),
 ]
 CASES = [
     (message, version)

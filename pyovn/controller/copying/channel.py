@@ -3,6 +3,7 @@
 Each end has a session number, which is higher after each of its restarts. A frame counts only if it has the present
 numbers of both ends. When the peer's number rises, the stream begins anew. The sender has at most `WINDOW` frames
 without an acknowledgment, and repeats all of them after a time. So it never floods the receiver's slow path.
+An end that has heard nothing for a while asks for a sign of life, so it notices if its peer no longer listens.
 """
 
 from __future__ import annotations
@@ -13,7 +14,6 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from pyovn.controller.gateway.status import ADDRESSES
-from pyovn.core.machine import NEVER
 
 ETHERTYPE = 0x88B6
 """The second of the two types that IEEE 802 leaves to local protocols."""
@@ -21,8 +21,9 @@ VERSION = 1
 MAX_PAYLOAD = 1200
 WINDOW = 16
 RETRY_S = 0.5
+KEEPALIVE_S = 10.0
 STALL_S = 30.0
-"""A stream whose peer has acknowledged nothing for this long is given up."""
+"""A stream whose peer has acknowledged nothing, or has been silent, for this long is given up."""
 _HEADER = struct.Struct("!12sHB?QQQQH")
 
 
@@ -74,6 +75,7 @@ class Channel:
         self._owes_reply = False
         self._retries_at = now
         self._progress_at = now
+        self._heard_at = now
 
     def receive(self, frame: Frame, now: float) -> bytes:
         """Handle a frame; returns its payload if that is the next one."""
@@ -88,6 +90,7 @@ class Channel:
             self._owes_reply = True
             return b""
 
+        self._heard_at = now
         if not self._is_known:
             self._is_known = True
             self._note_progress(now)
@@ -110,9 +113,9 @@ class Channel:
             self._reported = self._received
             self._owes_reply = True
 
-        if self._is_waiting and now >= self._retries_at:
+        if now >= self.due():
             self._retries_at = now + RETRY_S
-            if not self._is_known:
+            if not self._unacknowledged:
                 yield self._frame(wants_reply=True)
             for position, payload in enumerate(self._unacknowledged):
                 yield self._frame(position, payload, wants_reply=True)
@@ -135,7 +138,7 @@ class Channel:
         return not self._is_known or bool(self._unacknowledged)
 
     def has_stalled(self, now: float) -> bool:
-        return self._is_waiting and now >= self._progress_at + STALL_S
+        return now >= (self._progress_at if self._is_waiting else self._heard_at) + STALL_S
 
     def due(self) -> float:
-        return self._retries_at if self._is_waiting else NEVER
+        return self._retries_at if self._is_waiting else max(self._retries_at, self._heard_at + KEEPALIVE_S)

@@ -11,13 +11,22 @@ from pyovn.openflow.message import Message
 from pyovn.openflow.messages.connection_records import (
     ConnectionsMod,
     ConnectionsModReply,
+    EventsReply,
+    EventsRequest,
     LastingReply,
     LastingRequest,
+    LookupReply,
+    LookupRequest,
 )
 from pyovn.packet import connection_record
-from pyovn.packet.connection_record import Change
+from pyovn.packet.connection_record import KEY_SIZE, OWN_TIMEOUT, SIZE, Change, Events, Found, Progress, TableUsage
+from pyovn.packet.flow import TCP, UDP
 
 WRITES_A_TURN = 96
+DEFAULT_TIMEOUTS_S = {TCP: 432_000, UDP: 120}
+"""Linux's defaults, for a table that does not tell its own."""
+FULL_REPLY = 1000
+"""After a reply with this many events, the switch probably has more."""
 
 
 class Write(NamedTuple):
@@ -33,6 +42,22 @@ class Scanned(NamedTuple):
     examined: int
     """The number of entries that were read for this part. The scans' cost follows it."""
     is_last: bool
+
+
+class Polled(NamedTuple):
+    events: Events
+    has_more: bool
+    usage: TableUsage
+
+
+class Result(NamedTuple):
+    """The result of a write, a scan, a poll or a look-up. It is empty while the request runs."""
+
+    refused: Sequence[bytes] = ()
+    """The records that could not be added."""
+    scanned: Scanned | None = None
+    polled: Polled | None = None
+    found: Sequence[Found] | None = None
 
 
 class Table(Protocol):
@@ -57,8 +82,13 @@ class Table(Protocol):
     def scan(self, zones: Collection[int]) -> None:
         """Begin to read the next part of the established TCP connections and the UDP streams of these zones."""
 
-    def turn(self) -> tuple[list[bytes], Scanned | None]:
-        """The records that could not be added, and the result of `scan` if that has arrived."""
+    def poll(self) -> None:
+        """Begin to read the next events, and the table's usage. In the first poll, events count as lost."""
+
+    def look_up(self, keys: Sequence[bytes]) -> None:
+        """Begin to read the connections with these keys. Closed ones may be left out."""
+
+    def turn(self) -> Result: ...
 
     def close(self) -> None: ...
 
@@ -73,6 +103,16 @@ class Writes:
         self.queued = 0
         self.done = 0
         """The numbers of records that were ever appended, and taken."""
+        self._dropped: dict[int, int] = {}
+        """For some zones, the value of `queued` up to which their records are void."""
+
+    def __len__(self) -> int:
+        return self.queued - self.done
+
+    def drop_zone(self, number: int) -> None:
+        """Skip the records of a zone that has lost its number, because another zone may get it."""
+        if self:
+            self._dropped[number] = self.queued
 
     def append(self, change: Change, records: Collection[bytes], timeout_s: int = 0) -> None:
         if records:
@@ -95,7 +135,13 @@ class Writes:
             if self._taken == len(first.records):
                 self._writes.popleft()
                 self._taken = 0
+        first_number = self.done
         self.done += len(records)
+        if self._dropped:
+            numbered = enumerate(records, first_number)
+            records = [each for at, each in numbered if at >= self._dropped.get(connection_record.zone_of(each), 0)]
+        if not self:
+            self._dropped.clear()
         return Write(change, records, timeout_s)
 
 
@@ -103,51 +149,97 @@ class SwitchTable:
     """The table of pyovn's eBPF or Python datapath, through OpenFlow. It lasts for one session with the switch."""
 
     cost_s = 20e-6
-    has_work = False
 
     def __init__(self, switch: OpenFlowSession) -> None:
         self.obstacle = ""
         self._switch = switch
         self._request: int | None = None
+        self._following: list[Message] = []
+        """The requests that must be answered too, before the result counts."""
+        self._has_events: bool | None = None
+        """False for the switch of 26.3.12, which can only be scanned. None until the first request has shown that."""
+        self._event_position = 0
+        self._owes_poll = False
         self._position = 0
         self._records: list[bytes] = []
-        # A first request shows whether the switch knows these messages.
-        self.write(Write(Change.RENEW, ()))
+        self.look_up(())
 
     @property
     def is_busy(self) -> bool:
-        return self._request is not None
+        return self._request is not None or self._owes_poll
+
+    @property
+    def has_work(self) -> bool:
+        return self._owes_poll
 
     def write(self, write: Write) -> None:
-        self._ask(ConnectionsMod(write.change, write.timeout_s, b"".join(write.records)))
+        change, records, timeout_s = write
+        if not self._has_events and change is Change.ADOPT:
+            change = Change.ADD
+        if self._has_events or (change, timeout_s) != (Change.RENEW, OWN_TIMEOUT):
+            self._ask(ConnectionsMod(change, timeout_s, b"".join(records)))
+            return
+        for protocol, seconds in DEFAULT_TIMEOUTS_S.items():
+            chosen = (record for record in records if connection_record.protocol_of(record) == protocol)
+            self._following.append(ConnectionsMod(change, seconds, b"".join(chosen)))
+        self._ask(self._following.pop())
 
     def scan(self, zones: Collection[int]) -> None:
         self._ask(LastingRequest(self._position, b"".join(zone.to_bytes(2) for zone in zones)))
 
+    def poll(self) -> None:
+        if self._has_events:
+            self._ask(EventsRequest(self._event_position))
+        else:
+            self._owes_poll = True
+
+    def look_up(self, keys: Sequence[bytes]) -> None:
+        self._ask(LookupRequest(b"".join(keys)))
+
     def _ask(self, message: Message) -> None:
         self._request = self._switch.ask(message)
 
-    def turn(self) -> tuple[list[bytes], Scanned | None]:
+    def turn(self) -> Result:
+        if self._owes_poll:
+            self._owes_poll = False
+            return Result(polled=Polled(Events(are_lost=True), has_more=False, usage=TableUsage()))
         if self._request is None:
-            return [], None
+            return Result()
         for reply in self._switch.take_replies(self._request):
             if isinstance(reply, LastingReply):
                 self._records += connection_record.split(reply.records)
                 if reply.has_more:
                     continue
             self.close()
-            return self._result(reply)
-        return [], None
+            if self._has_events is None:
+                self._has_events = isinstance(reply, LookupReply)
+                self._following.append(ConnectionsMod(Change.RENEW, OWN_TIMEOUT, b""))
+            if not self._following:
+                return self._result(reply)
+            self._ask(self._following.pop())
+        return Result()
 
-    def _result(self, reply: Message) -> tuple[list[bytes], Scanned | None]:
+    def _result(self, reply: Message) -> Result:
         if isinstance(reply, ConnectionsModReply):
-            return list(connection_record.split(reply.refused)), None
+            return Result(list(connection_record.split(reply.refused)))
         if isinstance(reply, LastingReply):
             records, self._records = self._records, []
             self._position = reply.position
-            return [], Scanned(records, len(records), is_last=not reply.position)
+            return Result(scanned=Scanned(records, len(records), is_last=not reply.position))
+        if isinstance(reply, EventsReply):
+            return Result(polled=self._polled(reply))
+        if isinstance(reply, LookupReply):
+            entries = connection_record.split(reply.entries, SIZE + 1)
+            return Result(found=[Found(each[:SIZE], Progress(min(each[SIZE], Progress.CLOSED))) for each in entries])
         self.obstacle = "the switch refuses: it must be pyovn's, 26.3.12 or later, or use the kernel module"
-        return [], None
+        return Result()
+
+    def _polled(self, reply: EventsReply) -> Polled:
+        self._event_position = reply.position
+        count = len(reply.events) // (KEY_SIZE + 1)
+        keys = list(connection_record.split(reply.events[: count * KEY_SIZE], KEY_SIZE))
+        events = Events(keys, reply.events[count * KEY_SIZE :], bool(reply.are_lost))
+        return Polled(events, count >= FULL_REPLY, TableUsage(reply.used, reply.size))
 
     def close(self) -> None:
         if self._request is not None:

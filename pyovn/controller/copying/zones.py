@@ -39,6 +39,8 @@ class Role(NamedTuple):
     """Whether no gateway seems to be active, as while this host is cut off."""
     unprepared_heir: str | None = None
     """The gateway that would take the port from this host, if that does not copy connections."""
+    successor: str | None = None
+    """The active gateway, if that is another host, and copies connections."""
 
     @property
     def needs_copies(self) -> bool:
@@ -71,10 +73,12 @@ def _role(db: Engine, duty: Duty, is_active: bool) -> Role:
         return Role(duty.members, is_active=True, heir=heir)
     if not others:
         return Role(duty.members, is_orphaned=True)
-    is_next = ours in available[:2]
-    if not is_next or not copies_connections(db, others[0]):
+    active = others[0]
+    if not copies_connections(db, active):
         return Role(duty.members)
-    return Role(duty.members, source=others[0], is_preferred=is_yielding(db) and available[0] == ours)
+    if ours not in available[:2]:
+        return Role(duty.members, successor=active)
+    return Role(duty.members, source=active, is_preferred=is_yielding(db) and available[0] == ours, successor=active)
 
 
 def _zone_names(db: Engine, port: sb.PortBinding) -> Iterator[str]:

@@ -46,6 +46,11 @@ def copying_findings(db: Engine) -> Iterator[Finding]:
         for name in sorted(name_of(db, chassis) for chassis in UNPREPARED_HEIRS(db, COPYING)):
             sentence = f"the next gateway {name} takes no copies of connections, so a move would break them"
             yield Finding(sentence, host_facts.StandbyWithoutCopies())
+        for name in sorted(name_of(db, chassis) for chassis in copying.short_heirs):
+            sentence = (
+                f"the next gateway {name} has no room for some copies of connections, so a move would break these"
+            )
+            yield Finding(sentence, host_facts.MissingCopies())
 
 
 def findings(db: Engine) -> Iterator[Finding]:

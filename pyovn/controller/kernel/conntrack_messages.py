@@ -8,13 +8,15 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.packet import connection_record
-from pyovn.packet.connection_record import Ends
+from pyovn.packet.connection_record import Ends, Found, Progress, TableUsage
 from pyovn.packet.flow import TCP, UDP
-from pyovn.runtime.linux.netlink import attribute, attribute_spans
+from pyovn.runtime.linux.netlink import attribute, attribute_spans, attributes
 
 NEW = 0x100
 GET = 0x101
 DELETE = 0x102
+GET_USAGE = 0x105
+USAGE_REQUEST = bytes(4)
 
 _NESTED = 0x8000
 _HEAD_SIZE = 4
@@ -28,9 +30,12 @@ _NAT_PORTS, _LOWEST_PORT, _HIGHEST_PORT = 3, 1, 2
 _TCP_INFO, _TCP_STATE, _TCP_SCALES, _TCP_FLAGS = 1, 1, (2, 3), (4, 5)
 
 _SEEN_REPLY, _ASSURED, _CONFIRMED = 2, 4, 8
-_ESTABLISHED = 3
+_SYN_SENT, _SYN_RECV, _ESTABLISHED, _SYN_SENT2 = 1, 2, 3, 9
+_ENTRIES, _MAX_ENTRIES = 1, 2
 _MAX_SCALE = 14
-_SACK_AND_LIBERAL = 0x0A
+_WINDOW_SCALE, _SACK, _LIBERAL, _HAS_ACKNOWLEDGED = 0x01, 0x02, 0x08, 0x20
+_COPY_FLAGS = _WINDOW_SCALE | _SACK | _LIBERAL
+"""Linux ignores the window scales unless both directions have `_WINDOW_SCALE`."""
 _FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 _NO_LABEL = bytes(16)
 MAX_LAYOUTS = 64
@@ -66,11 +71,33 @@ def dump_request() -> bytes:
     return bytes(_HEAD_SIZE) + attribute(_STATUS, assured) + attribute(_STATUS_MASK, assured)
 
 
-def identity(record: bytes) -> bytes:
-    """The body of a request that names a record's connection."""
-    original = connection_record.parse(record).original
-    head = bytes((_FAMILIES[original.family], 0, 0, 0))
-    return head + _tuple(_ORIGINAL, original) + attribute(_ZONE, original.zone.to_bytes(2))
+class _Identity:
+    """The body of a request that names a connection, with gaps for a key's values. Each look-up needs one."""
+
+    def __init__(self, family: int) -> None:
+        ends = Ends(bytes(16), bytes(16), 0, 0, 0, family, 0)
+        body = bytes((_FAMILIES[family], 0, 0, 0)) + _tuple(_ORIGINAL, ends) + attribute(_ZONE, bytes(2))
+        spans = _spans(body, _HEAD_SIZE, len(body))
+        gaps = [place for path, place in spans if path not in _CONTAINERS]
+        self._format = body[: gaps[0].start].replace(b"%", b"%%")
+        for gap, following in zip(gaps, [*gaps[1:], slice(len(body), None)]):
+            self._format += b"%b" + body[gap.stop : following.start].replace(b"%", b"%%")
+        padding = 12 if family == 4 else 0
+        self._values = struct.Struct(f"{padding}x{16 - padding}s{padding}x{16 - padding}s2s2s1sx2s")
+
+    def of(self, key: bytes) -> bytes:
+        src, dst, sport, dport, protocol, zone = self._values.unpack_from(key)
+        return self._format % (src, dst, protocol, sport, dport, zone)
+
+
+def identity(key: bytes) -> bytes:
+    """The body of a request that names the connection that has a key in either direction. A record will do."""
+    return _IDENTITIES[connection_record.family_of(key)].of(key)
+
+
+def usage_in(body: bytes) -> TableUsage:
+    values = dict(attributes(body[_HEAD_SIZE:]))
+    return TableUsage(int.from_bytes(values.get(_ENTRIES, b"")), int.from_bytes(values.get(_MAX_ENTRIES, b"")))
 
 
 def renewal(record: bytes, timeout_s: int) -> bytes:
@@ -112,7 +139,7 @@ _ESTABLISHED_WITHOUT_NUMBERS = _nest(
         _TCP_INFO,
         attribute(_TCP_STATE, bytes((_ESTABLISHED,))),
         *(attribute(kind, bytes((_MAX_SCALE,))) for kind in _TCP_SCALES),
-        *(attribute(kind, bytes((_SACK_AND_LIBERAL, _SACK_AND_LIBERAL))) for kind in _TCP_FLAGS),
+        *(attribute(kind, bytes((_COPY_FLAGS, _COPY_FLAGS))) for kind in _TCP_FLAGS),
     ),
 )
 
@@ -132,6 +159,9 @@ def _spans(body: bytes, start: int, end: int, parent: Path = ()) -> Iterator[tup
             yield from _spans(body, first, last, path)
 
 
+_IDENTITIES = {family: _Identity(family) for family in _FAMILIES}
+
+
 class _Places(NamedTuple):
     """The places of the values that a record needs. A missing value has an empty place."""
 
@@ -141,6 +171,8 @@ class _Places(NamedTuple):
     zone: slice
     status: slice
     tcp_state: slice
+    original_flags: slice
+    reply_flags: slice
     mark: slice
     label: slice
 
@@ -172,6 +204,7 @@ class _Layout:
             (_ZONE,),
             (_STATUS,),
             (_PROTOINFO, _TCP_INFO, _TCP_STATE),
+            *((_PROTOINFO, _TCP_INFO, kind) for kind in _TCP_FLAGS),
             (_MARK,),
             (_LABELS,),
         )
@@ -190,25 +223,60 @@ class Decoder:
     def __init__(self) -> None:
         self._layouts: dict[int, _Layout] = {}
 
-    def lasting(self, body: bytes) -> bytes | None:
-        """The record of an established TCP connection or a UDP stream; None for any other entry."""
+    def _layout(self, body: bytes) -> _Layout:
         layout = self._layouts.get(len(body))
         if layout is None or not layout.fits(body):
             if len(self._layouts) >= MAX_LAYOUTS:
                 self._layouts.clear()
             layout = self._layouts[len(body)] = _Layout(body)
+        return layout
+
+    def key(self, body: bytes) -> bytes | None:
+        """The original tuple of an entry; None unless it is TCP or UDP."""
+        layout = self._layout(body)
         places = layout.places
-
         protocol = int.from_bytes(body[places.protocol])
-        if protocol == TCP:
-            is_lasting = int.from_bytes(body[places.tcp_state]) == _ESTABLISHED
-        else:
-            is_lasting = protocol == UDP
-        if not is_lasting or not int.from_bytes(body[places.status]) & _ASSURED:
+        if protocol not in (TCP, UDP):
             return None
-
-        src, dst, sport, dport, reply_src, reply_dst, reply_sport, reply_dport = (body[place] for place in places.ends)
+        src, dst, sport, dport = places.ends[:4]
         kind = bytes((protocol, layout.family)) + body[places.zone].rjust(2, b"\0")
-        original = connection_record.join_tuple(src, dst, sport + dport + kind)
-        reply = connection_record.join_tuple(reply_src, reply_dst, reply_sport + reply_dport + kind)
-        return original + reply + (body[places.label][::-1] or _NO_LABEL) + body[places.mark].rjust(4, b"\0")
+        return connection_record.join_tuple(body[src], body[dst], body[sport] + body[dport] + kind)
+
+    def entry(self, body: bytes) -> Found | None:
+        """None unless the entry is TCP or UDP."""
+        layout = self._layout(body)
+        progress = _progress(body, layout.places)
+        if progress is None:
+            return None
+        flags = body[layout.places.original_flags][:1] + body[layout.places.reply_flags][:1]
+        return Found(_record(body, layout), progress, any(each & _HAS_ACKNOWLEDGED for each in flags))
+
+    def open_entry(self, body: bytes) -> Found | None:
+        """Like `entry`, but None for a closed connection, and without `has_numbers`. Most new connections are short."""
+        layout = self._layout(body)
+        progress = _progress(body, layout.places)
+        if progress is None or progress is Progress.CLOSED:
+            return None
+        return Found(_record(body, layout), progress)
+
+
+def _progress(body: bytes, places: _Places) -> Progress | None:
+    protocol = int.from_bytes(body[places.protocol])
+    if protocol not in (TCP, UDP):
+        return None
+    status = int.from_bytes(body[places.status])
+    state = int.from_bytes(body[places.tcp_state]) if protocol == TCP else _ESTABLISHED
+    if not status & _SEEN_REPLY or state in (_SYN_SENT, _SYN_SENT2):
+        return Progress.UNANSWERED
+    if state == _ESTABLISHED and status & _ASSURED:
+        return Progress.LASTING
+    return Progress.ANSWERED if state in (_SYN_RECV, _ESTABLISHED) else Progress.CLOSED
+
+
+def _record(body: bytes, layout: _Layout) -> bytes:
+    places = layout.places
+    src, dst, sport, dport, reply_src, reply_dst, reply_sport, reply_dport = (body[place] for place in places.ends)
+    kind = body[places.protocol] + bytes((layout.family,)) + body[places.zone].rjust(2, b"\0")
+    original = connection_record.join_tuple(src, dst, sport + dport + kind)
+    reply = connection_record.join_tuple(reply_src, reply_dst, reply_sport + reply_dport + kind)
+    return original + reply + (body[places.label][::-1] or _NO_LABEL) + body[places.mark].rjust(4, b"\0")

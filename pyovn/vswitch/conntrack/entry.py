@@ -7,7 +7,7 @@ eviction policy are shared with the eBPF datapath: see `pyovn.vswitch.datapath.e
 from __future__ import annotations
 
 import logging
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cache
@@ -24,7 +24,7 @@ from pyovn.vswitch.conntrack.fragments import Fragments
 from pyovn.vswitch.conntrack.key import WITH_PORTS, Key, reversed_key
 from pyovn.vswitch.conntrack.validation import Segment
 from pyovn.vswitch.datapath.actions import Ct, Nat
-from pyovn.vswitch.datapath.ebpf.program import stages, tcp
+from pyovn.vswitch.datapath.ebpf.program import changes, stages, tcp
 from pyovn.vswitch.datapath.ebpf.program.connections import CLIENT_WEIGHT, LARGER, SHARE, SPARED_S
 from pyovn.vswitch.datapath.ebpf.program.stages import STREAM_S
 from pyovn.vswitch.datapath.ebpf.program.tcp import (
@@ -80,6 +80,8 @@ _FINAL_STATUS = REPLIED | ASSURED
 """The status of a TCP connection that no segment can change any more."""
 _NOT_ACCEPTED = REJECTS | REOPENS
 """The outcomes of a segment that does not continue its connection."""
+
+_OPEN_STAGES = frozenset(int(stage) for stage in stages.Stage if stages.is_open(stage))
 
 _Conversation = as_dataclass(Conversation)
 _Side = as_dataclass(Side)
@@ -186,6 +188,11 @@ class Conntrack:
     """The time until which NAT tries only `SHORT_SEARCH` tuples per packet."""
     sweep_at: float = NEVER
     unswept: list[CtEntry] = field(default_factory=list)
+    changes: deque[tuple[Key, bool]] = field(default_factory=deque)
+    """The latest events for a gateway's copies: the original key of a connection, and whether it has ended."""
+    change_count: int = 0
+    changes_read_until: float = 0.0
+    """The time at which the reader of `changes` counts as gone. Events are queued unless it is 0."""
 
     @property
     def max_connections(self) -> int:
@@ -441,6 +448,8 @@ def advance_datagram(tracker: Conntrack, connection: CtEntry, is_reply: bool, no
     is_old = now // 1 - connection.began // 1 > STREAM_S
     stage, is_lasting = _next_datagram_stage(connection.state, is_reply, connection.replied, is_old)
     timeouts = tracker.policies.get(connection.original.zone, TIMEOUTS) if tracker.policies else TIMEOUTS
+    if tracker.changes_read_until and (stage != connection.state or (is_reply and not connection.replied)):
+        note_change(tracker, connection, connection.state, stage)
     connection.state = stage
     connection.expires = now + timeouts[stage]
 
@@ -486,6 +495,10 @@ def _advance_tcp(tracker: Conntrack, connection: CtEntry, is_reply: bool, segmen
         expires = connection.expires
     if limit and now + timeouts[limit] < expires:
         expires = now + timeouts[limit]
+    if tracker.changes_read_until and (stage != connection.state if connection.replied else is_reply):
+        note_change(tracker, connection, connection.state, stage)
+        if twin is not connection:
+            note_change(tracker, twin, twin.state, stage)
     connection.state = twin.state = stage
     connection.expires = twin.expires = expires
 
@@ -544,7 +557,16 @@ def advance_all(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], seg
     return True
 
 
-def write_marks(connection: CtEntry, action: Ct) -> None:
+def note_change(tracker: Conntrack, connection: CtEntry, before: int, after: int) -> None:
+    """Queue an event for a connection that has had a reply, if it is open in one of the two stages."""
+    if tracker.changes_read_until and (before in _OPEN_STAGES or after in _OPEN_STAGES):
+        tracker.change_count += 1
+        tracker.changes.append((connection.original, after not in _OPEN_STAGES))
+        if len(tracker.changes) > changes.LENGTH:
+            tracker.changes.popleft()
+
+
+def write_marks(tracker: Conntrack, connection: CtEntry, action: Ct) -> None:
     """Apply the mark and label of a `ct(commit)` action to the connection."""
     mark = connection.mark
     label = connection.label
@@ -556,11 +578,15 @@ def write_marks(connection: CtEntry, action: Ct) -> None:
         connection.label ^= (label ^ value) & mask
     if connection.mark != mark or connection.label != label:
         connection.version += 1
+        if connection.replied:
+            note_change(tracker, connection, connection.state, connection.state)
 
 
 def remove(tracker: Conntrack, connection: CtEntry) -> None:
     """Remove a connection from the table and its indexes. This reverses `add`."""
     connection.version += 1
+    if tracker.changes_read_until and connection.replied:
+        note_change(tracker, connection, connection.state, stages.INVALID)
     if connection.twin is not None:
         connection.twin.twin = None
         connection.twin = None
@@ -613,6 +639,9 @@ def tick(tracker: Conntrack, now: float) -> None:
     """Delete some expired connections, if a sweep is due or under way."""
     if now < tracker.sweep_at:
         return
+    if tracker.changes_read_until and now >= tracker.changes_read_until:
+        tracker.changes_read_until = 0.0
+        tracker.changes.clear()
     if not tracker.unswept:
         tracker.unswept = list(chain.from_iterable(tracker.zones.values()))
 

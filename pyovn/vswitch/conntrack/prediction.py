@@ -16,7 +16,7 @@ from functools import cache
 from struct import Struct
 from typing import Final
 
-from pyovn.vswitch.conntrack.entry import TIMEOUTS, Conntrack, CtEntry, new_conversation
+from pyovn.vswitch.conntrack.entry import TIMEOUTS, Conntrack, CtEntry, new_conversation, note_change
 from pyovn.vswitch.conntrack.validation import new_segment
 from pyovn.vswitch.datapath.ebpf.program import tcp
 from pyovn.vswitch.datapath.ebpf.program.stages import ACK, FIN, INVALID, Stage, kind_of
@@ -106,6 +106,10 @@ def advance_usual(
     seconds = timeouts[stage]
     if (client.is_waiting or server.is_waiting) and timeouts[_UNACK] < seconds:
         seconds = timeouts[_UNACK]
+    if stage != connection.state:
+        note_change(tracker, connection, connection.state, stage)
+        if twin is not connection:
+            note_change(tracker, twin, twin.state, stage)
     connection.state = twin.state = stage
     connection.expires = twin.expires = now + seconds
     return True

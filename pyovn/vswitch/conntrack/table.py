@@ -94,6 +94,8 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
             _set_invalid(flow, how.zone)
             return
         if not outcome & REOPENS:
+            if how.commit:
+                write_marks(tracker, connection, how)
             _set_ct_state(packet, key, connection, how, ESTABLISHED | REPLY * is_reply if connection.replied else NEW)
             visits.has_share = visits.has_share or (
                 how.commit and not connection.replied and has_share(tracker, connection.original)
@@ -172,6 +174,7 @@ def _track_new(
         visits.has_share = visits.has_share or has_share(tracker, key)
         connection = begin(tracker, key, segment, how.nat, now=now, is_admitted=visits.has_share)
         visits.made.append(connection)
+        write_marks(tracker, connection, how)
         _set_ct_state(packet, key, connection, how, NEW)
 
 
@@ -183,8 +186,6 @@ def _set_invalid(flow: PacketFields, zone: int) -> None:
 
 def _set_ct_state(packet: Packet, key: Key, connection: CtEntry, how: Ct, state: int) -> None:
     """Set the ct fields of a packet from its connection, and apply the connection's NAT."""
-    if how.commit:
-        write_marks(connection, how)
     _describe(packet.flow, TRACKED | state, connection.original, connection.mark, connection.label)
     # As in Linux, only a commit translates a new packet. Load balancers with affinity drop the first packet, and need
     # its retransmission untranslated.
@@ -219,7 +220,7 @@ def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float, v
         remove(tracker, connection)
         return False
     if how.commit:
-        write_marks(connection, how)
+        write_marks(tracker, connection, how)
     flow[slot.CT_MARK], flow[slot.CT_LABEL] = connection.mark, connection.label
     return True
 

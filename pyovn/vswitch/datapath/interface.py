@@ -12,6 +12,7 @@ from enum import IntFlag, auto
 from typing import NamedTuple, Protocol
 
 from pyovn.openflow.message import CtFlush
+from pyovn.packet.connection_record import Events, Found, TableUsage
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.datapath.actions import DpAction
 from pyovn.vswitch.datapath.megaflow import Megaflow
@@ -73,6 +74,10 @@ class ZoneLimit(NamedTuple):
 
 
 PAGE_RECORDS = 1024
+MAX_EVENTS = 1500
+"""The number of events that fit into one OpenFlow message."""
+READER_S = 30.0
+"""A table queues events for this long after they were last read."""
 
 
 class Page(NamedTuple):
@@ -84,21 +89,31 @@ class Page(NamedTuple):
 
 
 class ConnectionRecords(Protocol):
-    """Reads and writes connections as the records of `packet/connection_record.py`.
-
-    A write concerns only an established connection whose record is the same, with its mark and label.
-    """
+    """Reads and writes connections as the records of `packet/connection_record.py`."""
 
     def lasting(self, zones: Collection[bytes], position: int, now: float) -> Page:
         """The established TCP connections and the UDP streams of some zones, which are given as in a record."""
 
+    def events(self, position: int, now: float) -> tuple[Events, int]:
+        """Up to `MAX_EVENTS` events from a position on, and the next position.
+
+        A TCP or UDP connection has an event at its first reply, and from then on whenever its stage, mark or label
+        changes, until it closes. A connection that `add` has made has one too.
+        """
+
+    def usage(self) -> TableUsage: ...
+
+    def find(self, key: bytes, now: float) -> Found | None:
+        """The connection that has a tuple in either direction."""
+
     def add(self, record: bytes, timeout_s: int, now: float) -> bool:
         """Returns False if a tuple is in use, or if the zone or the table has no room."""
 
-    def renew(self, record: bytes, timeout_s: int, now: float) -> bool:
-        """Restart a connection's timeout; returns whether it exists."""
+    def renew(self, record: bytes, timeout_s: int, now: float) -> None:
+        """Restart the timeout of a lasting connection that `find` has just returned."""
 
-    def remove(self, record: bytes, now: float) -> None: ...
+    def remove(self, record: bytes, now: float) -> None:
+        """Remove a connection that `find` has just returned."""
 
 
 class Connections(Protocol):

@@ -58,9 +58,9 @@ def test_short_connections_are_not_copied():
     before = state(site, "gw2")["copying"]["copies"]
     for _ in range(8):
         pair = traffic.connect("far", "172.16.0.1")
-        traffic.run(1)
-        assert state(site, "gw2")["copying"]["copies"] == before
+        traffic.run(0.25)
         pair.client.abort()
+        assert state(site, "gw2")["copying"]["copies"] == before
 
 
 @pytest.mark.parametrize("event", ["drain", "uplink", "priority"])
@@ -156,8 +156,10 @@ def deaf_standby(monkeypatch):
 def test_drain_waits_for_the_copies_but_not_for_ever(deaf_standby):
     site = deaf_standby
     began = site.net.now
-    site.net.must("gw1", "pyovn drain")
+    drain = site.net.sh("gw1", "pyovn drain")
     assert COPIES_S <= site.net.now - began <= COPIES_S + 2
+    assert (drain.status, site.holder()) == (1, "gw2")
+    assert "not copied, and probably broken: 4 connections" in drain.out
     assert "the copies of connections have not arrived within 60 s" in site.log("gw1")
 
 

@@ -10,12 +10,13 @@ from hypothesis import strategies as st
 from pyovn.controller.copying import channel, items
 from pyovn.controller.copying.channel import WINDOW, Channel, Frame
 from pyovn.controller.copying.items import Item, Kind, Outbox
+from pyovn.controller.copying.originals import Changes, Originals
 from pyovn.controller.copying.receiver import Receiver
 from pyovn.controller.copying.sender import Sender
-from pyovn.controller.copying.table import Scanned, Writes
+from pyovn.controller.copying.table import Writes
 from pyovn.controller.copying.zones import Role, Zone
 from pyovn.packet import connection_record
-from pyovn.packet.connection_record import Ends, Fields
+from pyovn.packet.connection_record import Change, Ends, Fields
 from tests.histories.seeds import seeds
 
 ZONE_ID = b"12345678"
@@ -71,7 +72,7 @@ def test_payloads_arrive_once_and_in_order_through_losses_and_a_restart(seed):
     assert ends[1].received == [b"3:%d" % number for number in range(200)]
     numbers = [int(payload.partition(b":")[2]) for payload in ends[0].received]
     assert numbers == list(range(200 - len(numbers), 200))
-    assert ends[0].frames(1e6) == ends[1].frames(1e6) == []
+    assert not any(frame.payload for end in ends for frame in end.frames(1e6))
 
 
 def test_sender_stops_at_the_window_while_the_receiver_is_busy():
@@ -84,6 +85,31 @@ def test_sender_stops_at_the_window_while_the_receiver_is_busy():
             sender.receive(frame, 0)
     assert len(receiver.received) == WINDOW
     assert sender.channel.has_stalled(channel.STALL_S)
+
+
+def test_stream_that_one_stray_frame_has_cut_off_is_given_up():
+    ends = [End(1, 0), End(2, 0)]
+
+    def run(start_s, seconds):
+        for now in range(start_s, start_s + seconds):
+            for sender, receiver in (ends, ends[::-1]):
+                for frame in sender.frames(now):
+                    receiver.receive(frame, now)
+
+    run(0, 100)
+    assert not any(end.channel.has_stalled(100) for end in ends)
+    ends[0].receive(Frame(False, 2**62, 1, 0, 0), 100)
+    run(100, 30)
+    assert all(end.channel.has_stalled(130) for end in ends)
+
+
+def test_greeting_shares_no_payload_with_items_that_the_first_release_needs():
+    outbox = Outbox()
+    sent = [Item(Kind.HELLO, ZONE_ID, []), Item(Kind.SUBSCRIBE, ZONE_ID, []), Item(Kind.MISSING, ZONE_ID, [], 70_000)]
+    for item in sent:
+        outbox.append(item)
+    assert [items.parse(outbox.next_payload()) for _ in range(2)] == [sent[:1], sent[1:]]
+    assert outbox.backlog == 0
 
 
 def test_frame_of_the_first_release_is_still_sent_and_understood():
@@ -121,9 +147,9 @@ def test_damaged_frame_writes_only_valid_records_into_its_own_zone(damages, cut)
         data[at] = byte
     frame = channel.parse(bytes(data[: len(data) - cut * (cut % 3 == 0)]))
     writes = Writes()
-    receiver = Receiver(writes, lambda peer, item: None)
+    receiver = Receiver(writes, Writes(), lambda peer, item: None)
     receiver.follow(STANDBY, 0)
-    sender = Sender(lambda peer, item: None)
+    sender = Sender(Originals(), lambda peer, item: None)
     for item in (frame and items.parse(frame.payload)) or ():
         receiver.receive("active", item)
         sender.receive("active", item)
@@ -133,7 +159,7 @@ def test_damaged_frame_writes_only_valid_records_into_its_own_zone(damages, cut)
 
 def test_only_the_active_gateway_of_a_zone_can_add_to_it():
     writes = Writes()
-    receiver = Receiver(writes, lambda peer, item: None)
+    receiver = Receiver(writes, Writes(), lambda peer, item: None)
     receiver.follow(STANDBY, 0)
     portable = [connection_record.without_zone(record(1))]
     receiver.receive("another gateway", Item(Kind.ADD, ZONE_ID, portable))
@@ -143,13 +169,36 @@ def test_only_the_active_gateway_of_a_zone_can_add_to_it():
     assert writes.take().records == [record(1)]
 
 
+def active_sender(sent):
+    originals = Originals()
+    originals.lasting[7] = {connection_record.key_of(record(1)): record(1)}
+    sender = Sender(originals, lambda peer, item: sent.append((peer, item.kind)))
+    sender.activate(Zone(ZONE_ID, 7, None, Role(("self", "member"), is_active=True)))
+    return sender
+
+
 def test_only_a_member_of_the_routers_group_gets_its_connections():
     sent = []
-    sender = Sender(lambda peer, item: sent.append((peer, item.kind)))
-    sender.activate(Zone(ZONE_ID, 7, None, Role(("self", "member"), is_active=True)), set())
+    sender = active_sender(sent)
     for peer in ("member", "stranger"):
         sender.receive(peer, Item(Kind.SUBSCRIBE, ZONE_ID))
-    for records in ([record(1)], []):
-        sender.scans.begin()
-        sender.publish(sender.scans.receive(Scanned(records, len(records), True), 0, 0))
+        sender.send_snapshot(peer)
+    sender.publish(7, Changes(ended=[record(1)]))
     assert sent == [("member", kind) for kind in (Kind.BEGIN, Kind.ADD, Kind.END, Kind.REMOVE)]
+
+
+def test_repeated_subscriptions_get_one_snapshot():
+    sent = []
+    sender = active_sender(sent)
+    for kind in (Kind.UNSUBSCRIBE, Kind.SUBSCRIBE, Kind.SUBSCRIBE) * 40:
+        sender.receive("member", Item(kind, ZONE_ID))
+    assert sent == []
+    assert [sender.send_snapshot("member") for _ in range(2)] == [True, False]
+
+
+def test_queued_writes_of_a_zone_do_not_reach_the_next_user_of_its_number():
+    writes = Writes()
+    writes.append(Change.ADD, [record(1), record(2, zone=8)], 600)
+    writes.drop_zone(7)
+    writes.append(Change.ADD, [record(3)], 600)
+    assert writes.take().records == [record(2, zone=8), record(3)]

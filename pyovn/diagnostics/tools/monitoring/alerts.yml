@@ -131,6 +131,13 @@ groups:
         annotations:
           summary: "The gateway {{ $labels.instance }} is drained or has lost an uplink, but has not yielded its ports. Run pyovn doctor there."
 
+      - alert: OvnGatewayCopiesMissing
+        expr: ovn_gateway_missing_copies > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A failover of the gateway {{ $labels.instance }} would break {{ $value }} connections, because its standby has no room for their copies. Run pyovn doctor there."
+
       - alert: OvnGatewayLeftDrained
         expr: ovn_gateway_drained == 1
         for: 24h

@@ -241,6 +241,12 @@ def gateway(node: Node) -> Iterator[Metric]:
         "Whether the gateway is drained or has lost an uplink, and has not yielded its ports.",
         [({}, state.is_blocked)],
     )
+    yield Metric(
+        "ovn_gateway_missing_copies",
+        "gauge",
+        "The connections of this gateway's routers of which the next gateway has no room for a copy.",
+        [({}, state.copying.missing if state.copying else 0)],
+    )
 
 
 def tunnel_endpoint(node: Node) -> Iterator[Metric]:

@@ -16,24 +16,32 @@ from mmap import mmap
 from pyovn.ebpf.language import Atomic, Struct, offsetof, sizeof
 from pyovn.openflow.message import CtFlush
 from pyovn.packet import connection_record
-from pyovn.packet.connection_record import ZONE
+from pyovn.packet.connection_record import KEY_SIZE, ZONE, Events, Found, TableUsage
 from pyovn.packet.flow import ICMP, ICMPV6, TCP
 from pyovn.runtime.linux import bpf
 from pyovn.runtime.linux.bpf_loader import SharedArray, fence
-from pyovn.vswitch.conntrack.copies import LASTING_STAGES, entry_of
+from pyovn.vswitch.conntrack.copies import LASTING_STAGES, entry_of, progress_of
 from pyovn.vswitch.conntrack.entry import CtEntry, copy_conversation
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.conntrack.selection import matches
 from pyovn.vswitch.datapath.ebpf.actions import address
 from pyovn.vswitch.datapath.ebpf.kernel import Kernel
-from pyovn.vswitch.datapath.ebpf.program import connections, upkeep
+from pyovn.vswitch.datapath.ebpf.program import changes, connections, upkeep
 from pyovn.vswitch.datapath.ebpf.program.connections import BUSY, SECOND, STAGE, Policy
 from pyovn.vswitch.datapath.ebpf.program.index import NUMBER, scaled
 from pyovn.vswitch.datapath.ebpf.program.key import Label, Tuple
 from pyovn.vswitch.datapath.ebpf.program.nat import nat_bits
 from pyovn.vswitch.datapath.ebpf.program.stages import timeouts_of
 from pyovn.vswitch.datapath.ebpf.program.upkeep import ADD, ADOPT, END, FIND, RENEW, SLOTS_AT_ONCE, Request, Term
-from pyovn.vswitch.datapath.interface import PAGE_RECORDS, Connection, DatapathError, Page, ZoneLimit
+from pyovn.vswitch.datapath.interface import (
+    MAX_EVENTS,
+    PAGE_RECORDS,
+    READER_S,
+    Connection,
+    DatapathError,
+    Page,
+    ZoneLimit,
+)
 from pyovn.vswitch.datapath.python.provider import describe
 
 SLOT_SIZE = sizeof(connections.Connection)
@@ -60,6 +68,10 @@ class KernelConnections:
         self._kernel = kernel
         self._settings = kernel.settings
         self._found = maps.array(upkeep.FOUND)[0]
+        self._used = maps.array(connections.USED)[0]
+        self._queue = maps.array(changes.QUEUE)[0]
+        self._changed_keys = maps.array(changes.KEYS)
+        self._stamps = maps.array(changes.STAMPS)
         self._hand = 0
         self._policies[0] = _policy({})
 
@@ -119,7 +131,6 @@ class KernelConnections:
 
     def lasting(self, zones: Collection[bytes], position: int, now: float) -> Page:
         """A position is the number of the next slot."""
-        memory = self._slots.memory
         length = self._slots.length
         requests = [_lasting_request(stage, now, length) for stage in LASTING_STAGES]
         records = []
@@ -127,8 +138,7 @@ class KernelConnections:
             for request in requests:
                 request.first = position
                 for slot in self._run(request):
-                    start = slot * SLOT_SIZE + _RECORD_AT
-                    record = memory[start : start + connection_record.SIZE]
+                    record = self._record_at(slot)
                     if record[ZONE] in zones:
                         records.append(record)
             position += SLOTS_AT_ONCE
@@ -137,6 +147,47 @@ class KernelConnections:
             if len(records) >= PAGE_RECORDS:
                 break
         return Page(records, position)
+
+    def events(self, position: int, now: float) -> tuple[Events, int]:
+        was_read = now * SECOND < self._queue.read_until
+        self._queue.read_until = int((now + READER_S) * SECOND)
+        unread = self._queue.count.value - position
+        if not was_read or not 0 <= unread <= changes.LENGTH:
+            return Events(are_lost=True), self._queue.count.value
+
+        keys = []
+        ended = []
+        for serial in range(position, position + min(unread, MAX_EVENTS)):
+            at = serial % changes.LENGTH
+            stamp = self._stamps.words[at]
+            if stamp >> 1 != serial + 1:
+                break
+            fence()
+            keys.append(self._changed_keys.memory[at * KEY_SIZE : (at + 1) * KEY_SIZE])
+            ended.append(stamp & 1)
+        if self._queue.count.value - position > changes.LENGTH:
+            # The programs have overwritten some of these events meanwhile.
+            return Events(are_lost=True), self._queue.count.value
+        return Events(keys, ended), position + len(keys)
+
+    def usage(self) -> TableUsage:
+        return TableUsage(self._used.value, self._settings.usable_slots)
+
+    def find(self, key: bytes, now: float) -> Found | None:
+        slot = self._slot_with(Tuple.from_buffer_copy(key), now)
+        if slot is None:
+            return None
+        stored = self._slots[slot]
+        state = stored.state.value
+        if state == BUSY:
+            return None
+        progress = progress_of(state & STAGE, is_replied=bool(stored.is_replied), is_assured=bool(stored.is_assured))
+        has_numbers = connection_record.protocol_of(key) == TCP and any(side.window for side in stored.tcp.sides)
+        return Found(self._record_at(slot), progress, has_numbers)
+
+    def _record_at(self, slot: int) -> bytes:
+        start = slot * SLOT_SIZE + _RECORD_AT
+        return self._slots.memory[start : start + connection_record.SIZE]
 
     def add(self, record: bytes, timeout_s: int, now: float) -> bool:
         zone = self._zones[connection_record.zone_of(record)]
@@ -148,26 +199,24 @@ class KernelConnections:
         values[:] = memoryview(bytes(_slot(entry_of(record, now, timeout_s)))).cast("q")
         return bool(self._run(request))
 
-    def renew(self, record: bytes, timeout_s: int, now: float) -> bool:
+    def renew(self, record: bytes, timeout_s: int, now: float) -> None:
         request = self._request_for(RENEW, record, now)
-        if request is None:
-            return False
-        request.since = int((now + timeout_s) * SECOND)
-        return bool(self._run(request))
+        if request is None or (stage := request.terms[0].value) not in LASTING_STAGES:
+            return
+        policy = self._policies[self._zones[connection_record.zone_of(record)].policy]
+        request.since = int((now + (timeout_s or policy.seconds[stage])) * SECOND)
+        self._run(request)
 
     def remove(self, record: bytes, now: float) -> None:
         if request := self._request_for(END, record, now):
             self._run(request)
 
     def _request_for(self, task: int, record: bytes, now: float) -> Request | None:
-        """A request for the connection that has exactly this record, and is established; None if there is none."""
+        """A request for the connection that has exactly this record, in its present stage; None if there is none."""
         slot = self._slot_with(Tuple.from_buffer_copy(record), now)
-        if slot is None:
+        if slot is None or self._record_at(slot) != record:
             return None
-        start = slot * SLOT_SIZE + _RECORD_AT
         stage = self._slots[slot].state.value & STAGE
-        if stage not in LASTING_STAGES or self._slots.memory[start : start + connection_record.SIZE] != record:
-            return None
         request = Request(first=slot, last=slot, task=task, until=BUSY - 1, count=1)
         request.terms[0] = Term(0, STAGE, stage)
         return request

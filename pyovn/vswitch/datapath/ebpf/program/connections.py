@@ -25,6 +25,7 @@ from __future__ import annotations
 from typing import Annotated
 
 from pyovn.ebpf.language import Array, Atomic, PerCpu, Struct, be32, i64, random32, separate, sizeof, u8, u16, u32, view
+from pyovn.vswitch.datapath.ebpf.program import changes, stages
 from pyovn.vswitch.datapath.ebpf.program.counters import Reason, count
 from pyovn.vswitch.datapath.ebpf.program.index import ENTRIES, ENTRIES_IN_USE, NUMBER, Bucket, entry_of, mix, scaled
 from pyovn.vswitch.datapath.ebpf.program.key import Label, Tuple
@@ -405,6 +406,8 @@ def _empty(slot: int, state: int, spares_assured: int) -> bool:
     connection.lock.release()
     if is_owned and connection.exists:
         connection.exists = False
+        if connection.is_replied:
+            changes.note(connection.tuples[ORIGINAL], state & STAGE, stages.INVALID)
         withdraw(connection.tuples[REPLY], 2 * slot + REPLY)
         withdraw(connection.tuples[ORIGINAL], 2 * slot)
         if connection.is_listed:

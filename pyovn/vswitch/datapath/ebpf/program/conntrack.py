@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from pyovn.ebpf.language import Struct, be32, clear, separate, u8, u16
 from pyovn.packet.flow import TCP
-from pyovn.vswitch.datapath.ebpf.program import connections, stages, tcp
+from pyovn.vswitch.datapath.ebpf.program import changes, connections, stages, tcp
 from pyovn.vswitch.datapath.ebpf.program.connections import (
     BUSY,
     CONNECTIONS,
@@ -200,8 +200,11 @@ def _advance(packet: Packet, connection: Connection, direction: int, zone: int) 
     connection.state.value = _state_after(outcome, state, zone, packet.now)
     if outcome & tcp.ASSURES:
         connection.is_assured = True
-    if direction and not outcome & tcp.REJECTS:
+    is_first_reply = direction != 0 and not connection.is_replied and not outcome & tcp.REJECTS
+    if is_first_reply:
         connection.is_replied = True
+    if is_first_reply or (outcome & STAGE != state & STAGE and connection.is_replied):
+        changes.note(connection.tuples[ORIGINAL], state & STAGE, outcome & STAGE)
     return outcome
 
 
@@ -341,12 +344,22 @@ def _set_invalid(tracked: Tracked, ct: Ct) -> int:
     return GO_ON
 
 
+def _write_marks(ct: Ct, connection: Connection) -> None:
+    label = connection.label
+    mark_bits = (connection.mark ^ ct.mark) & ct.mark_mask
+    high_bits = (label.high ^ ct.label.high) & ct.label_mask.high
+    low_bits = (label.low ^ ct.label.low) & ct.label_mask.low
+    connection.mark ^= mark_bits
+    label.high ^= high_bits
+    label.low ^= low_bits
+    if mark_bits | high_bits | low_bits and connection.is_replied:
+        stage = connection.state.value & STAGE
+        changes.note(connection.tuples[ORIGINAL], stage, stage)
+
+
 def _exchange_marks(tracked: Tracked, ct: Ct, connection: Connection) -> None:
     label = connection.label
-    if ct.mark_mask:
-        connection.mark ^= (connection.mark ^ ct.mark) & ct.mark_mask
-    if ct.label_mask.high | ct.label_mask.low:
-        label.high ^= (label.high ^ ct.label.high) & ct.label_mask.high
-        label.low ^= (label.low ^ ct.label.low) & ct.label_mask.low
+    if ct.mark_mask | ct.label_mask.high | ct.label_mask.low:
+        _write_marks(ct, connection)
     tracked.mark = connection.mark
     tracked.label = label

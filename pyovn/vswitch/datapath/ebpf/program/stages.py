@@ -121,6 +121,11 @@ def next_datagram_stage(stage: int, is_reply: int, was_replied: int, is_old: int
     return stage
 
 
+def is_open(stage: int) -> bool:
+    """Whether a TCP or UDP connection that has had a reply can carry data in both directions."""
+    return stage in (Stage.TCP_SYN_RECV, Stage.TCP_ESTABLISHED, Stage.UDP_SINGLE, Stage.UDP_MULTIPLE)
+
+
 def is_lasting(stage: int) -> bool:
     """Whether a connection that is not TCP is assured in this stage, and so is never evicted."""
     return stage in (Stage.UDP_MULTIPLE, Stage.SCTP_ESTABLISHED)

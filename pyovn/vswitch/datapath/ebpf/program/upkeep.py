@@ -7,7 +7,7 @@ from __future__ import annotations
 from typing import Annotated
 
 from pyovn.ebpf.language import Array, Struct, coarse_ns, i64, offsetof, separate, sizeof, u32, view
-from pyovn.vswitch.datapath.ebpf.program import connections
+from pyovn.vswitch.datapath.ebpf.program import changes, connections
 from pyovn.vswitch.datapath.ebpf.program.connections import (
     BUSY,
     CLAIMED,
@@ -173,6 +173,8 @@ def _add(request: Request, now: int) -> bool:
     original = connection.tuples[ORIGINAL]
     if connections.has_share(original.zone, connections.client_of(original)) and _index(slot, now):
         connection.state.change(BUSY, request.terms[0].value)
+        stage = request.terms[0].value & STAGE
+        changes.note(original, stage, stage)
         return True
     connection.exists = False
     connection.state.change(BUSY, FREE)
