@@ -244,9 +244,12 @@ class Arrivals:
                 self._send(peer, Item(Kind.TAKEN, arrival.zone.id, number=len(arrival.refused)))
             arrival.finished.clear()
 
-    def run_timers(self, now: float) -> None:
-        for zone_id in self._deadlines.pop_expired(now):
-            self.cancel(zone_id)
+    def run_timers(self, now: float) -> list[Zone]:
+        """Returns the zones whose takeover is now `HANDOVER_S` ago."""
+        expired = [self._zones[zone_id] for zone_id in self._deadlines.pop_expired(now)]
+        for arrival in expired:
+            self.cancel(arrival.zone.id)
+        return [arrival.zone for arrival in expired if arrival.is_active]
 
     def due(self) -> float:
         return self._deadlines.earliest()

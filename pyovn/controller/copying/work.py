@@ -14,7 +14,8 @@ from pyovn.controller.copying.sender import Sender
 from pyovn.controller.copying.table import Table, Writes
 from pyovn.controller.copying.zones import ID_SIZE, Zone
 from pyovn.core.machine import NEVER
-from pyovn.packet.connection_record import Change
+from pyovn.packet.connection_record import OWN_TIMEOUT, Change, protocol_of
+from pyovn.packet.flow import TCP
 
 MAX_UNWRITTEN = 1000
 """While more records than this wait for the table, the peers get no acknowledgments, and so send nothing more."""
@@ -216,8 +217,7 @@ class Work:
         if not self._urgent_writes:
             self._arrivals.confirm()
         self.receiver.note_written()
-        for part in (self.receiver, self.departures, self._arrivals):
-            part.run_timers(now)
+        self._run_timers(now)
         if self._writes and self.receiver.needs_usage:
             self.originals.poll_now()
 
@@ -234,6 +234,14 @@ class Work:
             if not self._writes:
                 self.originals.scan(self.table, now)
                 return
+
+    def _run_timers(self, now: float) -> None:
+        self.receiver.run_timers(now)
+        self.departures.run_timers(now)
+        for zone in self._arrivals.run_timers(now):
+            # The move's retransmissions are over. They may have made Linux shorten some timeouts for good.
+            streams = [each for each in self.originals.lasting[zone.number].values() if protocol_of(each) == TCP]
+            self._writes.append(Change.RENEW, streams, OWN_TIMEOUT)
 
     def _write(self, writes: Writes) -> bool:
         while (write := writes.take()) is not None:

@@ -33,7 +33,7 @@ _SEEN_REPLY, _ASSURED, _CONFIRMED = 2, 4, 8
 _SYN_SENT, _SYN_RECV, _ESTABLISHED, _SYN_SENT2 = 1, 2, 3, 9
 _ENTRIES, _MAX_ENTRIES = 1, 2
 _MAX_SCALE = 14
-_WINDOW_SCALE, _SACK, _LIBERAL, _HAS_ACKNOWLEDGED = 0x01, 0x02, 0x08, 0x20
+_WINDOW_SCALE, _SACK, _LIBERAL, _IS_WAITING, _HAS_ACKNOWLEDGED = 0x01, 0x02, 0x08, 0x10, 0x20
 _COPY_FLAGS = _WINDOW_SCALE | _SACK | _LIBERAL
 """Linux ignores the window scales unless both directions have `_WINDOW_SCALE`."""
 _FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
@@ -101,7 +101,13 @@ def usage_in(body: bytes) -> TableUsage:
 
 
 def renewal(record: bytes, timeout_s: int) -> bytes:
-    return identity(record) + attribute(_TIMEOUT, timeout_s.to_bytes(4))
+    """The body of a request that restarts a connection's timeout, and forgets that data awaits an acknowledgment.
+
+    If a copy's first segment is a retransmission, Linux can take all later ones to be outside the windows. It lets them
+    pass, but would wait for that acknowledgment for ever, with a timeout of five minutes.
+    """
+    body = identity(record) + attribute(_TIMEOUT, timeout_s.to_bytes(4))
+    return body + _NOT_WAITING if connection_record.protocol_of(record) == TCP else body
 
 
 def creation(record: bytes, timeout_s: int) -> bytes:
@@ -112,7 +118,8 @@ def creation(record: bytes, timeout_s: int) -> bytes:
     original, reply, label, mark = connection_record.parse(record)
     untranslated = original._replace(src=original.dst, dst=original.src, sport=original.dport, dport=original.sport)
     parts = [
-        renewal(record, timeout_s),
+        identity(record),
+        attribute(_TIMEOUT, timeout_s.to_bytes(4)),
         _tuple(_REPLY, untranslated),
         attribute(_STATUS, (_SEEN_REPLY | _ASSURED | _CONFIRMED).to_bytes(4)),
         attribute(_MARK, mark),
@@ -142,6 +149,7 @@ _ESTABLISHED_WITHOUT_NUMBERS = _nest(
         *(attribute(kind, bytes((_COPY_FLAGS, _COPY_FLAGS))) for kind in _TCP_FLAGS),
     ),
 )
+_NOT_WAITING = _nest(_PROTOINFO, _nest(_TCP_INFO, *(attribute(kind, bytes((0, _IS_WAITING))) for kind in _TCP_FLAGS)))
 
 Path = tuple[int, ...]
 _CONTAINERS = {

@@ -82,6 +82,8 @@ SELECTS = 0x20
 HAS_OPTIONS = 0x40
 
 MAX_SCALE = 14
+_TAKEN_OVER = SELECTS | MAX_SCALE
+"""The options of a side whose SYN this tracker has not seen. A real scale comes with `SCALES`."""
 HEADER = 20
 LONGEST_HEADER = 60
 
@@ -198,14 +200,14 @@ def begin(tcp: Conversation, segment: Segment) -> int:
 
 
 def take_over(tcp: Conversation) -> None:
-    """Initialize the state of a connection inherited from a release that did not track windows.
+    """Initialize the state of a connection from another gateway, or from a release that did not track windows.
 
     The window scale is unknown, so assume the largest: with a smaller one, the connection would seem to have
     unacknowledged data forever.
     """
     _make_liberal(tcp)
-    tcp.sides[0].options = SELECTS | MAX_SCALE
-    tcp.sides[1].options = SELECTS | MAX_SCALE
+    tcp.sides[0].options = _TAKEN_OVER
+    tcp.sides[1].options = _TAKEN_OVER
 
 
 def advance(tcp: Conversation, segment: Segment, stage: int, direction: int, status: int) -> int:
@@ -468,6 +470,11 @@ def _check_windows(tcp: Conversation, segment: Segment, stage: int, direction: i
             end = sequence
     is_old = 0
     if highest != receiver.end:
+        if receiver.options == _TAKEN_OVER and highest - receiver.end & NUMBERS <= sender.window:
+            # The first segment after a move is often a retransmission, and later data has passed the former gateway.
+            receiver.end = highest
+            if receiver.limit - highest & _BEFORE:
+                receiver.limit = highest
         if receiver.end + is_strict * _MIN_ACK_LAG - highest & _BEFORE:
             return _IMPOSSIBLE
         is_old = highest + (sender.window if sender.window > _MIN_ACK_LAG else _MIN_ACK_LAG) - receiver.end & _BEFORE
