@@ -7,8 +7,7 @@ written straight into the active gateway's table. The short ones are real, and p
 ovn-controller and ovs-vswitchd together.
 
 With `--kernel 6.1`, it runs on the module of that Debian kernel in QEMU. The clock there counts instructions, so 1 % of
-a core means ten million instructions a second. A real core runs several times as many. So a run on eBPF also
-measures the scans of Linux's own table, which are nearly all of the cost on the module.
+a core means ten million instructions a second. A real core runs several times as many.
 """
 
 from __future__ import annotations
@@ -26,7 +25,6 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from pyovn.controller.copying.scans import Scans
 from pyovn.controller.copying.table import WRITES_A_TURN, Write
 from pyovn.controller.kernel.conntrack_table import KernelTable
 from pyovn.openflow.message import OF15, Hello
@@ -80,8 +78,7 @@ def fill_kernel(gateway: Host, count: int, zone: int) -> None:
         for start in range(0, count, WRITES_A_TURN):
             records = [lasting_record(number, zone) for number in range(start, min(start + WRITES_A_TURN, count))]
             table.write(Write(Change.ADD, records, DAY_S))
-            refused, _ = table.turn()
-            assert not refused, "the kernel's table is full; raise nf_conntrack_max"
+            assert not table.turn().refused, "the kernel's table is full; raise nf_conntrack_max"
 
 
 def fill_switch(gateway: Host, count: int, zone: int) -> None:
@@ -191,25 +188,6 @@ def first_copy(net: Gateways, count: int) -> None:
     print(f"BFD sessions: {'unchanged' if bfd_flaps(net) == sessions else 'disturbed'}", flush=True)
 
 
-def report_kernel_scans(gateway: Host, count: int) -> None:
-    """The pause between two scans grows with the table, so their share of a core does not."""
-    fill_kernel(gateway, count, zone=1)
-    scans = Scans()
-    scans.add(1, set())
-    with inside(gateway.namespace), closing(KernelTable()) as table:
-        # The first scan finds all connections to be new, and does not count.
-        for _ in range(2):
-            began_s = time.thread_time()
-            scans.begin()
-            while scans.zones:
-                table.scan(scans.zones)
-                _, part = table.turn()
-                scans.receive(part, 0, table.cost_s)
-            busy_s = time.thread_time() - began_s
-    share = busy_s / (busy_s + scans.due())
-    print(f"Scans of Linux's table: {busy_s:.2f} s each, {100 * share:.1f} % of a core")
-
-
 def run_in_guest(options: argparse.Namespace) -> None:
     own = [sys.executable, "bench/copies.py", f"--short={options.short}", f"--seconds={options.seconds}"]
     # The guest has little memory, so its default table is too small.
@@ -236,16 +214,15 @@ def main() -> None:
         return
 
     with running_gateways() as net:
+        net.configure(SETTING, "false")
         net.boot(net.add_routers(1)[0])
         net.await_sessions()
         net.await_service_by(net.first)
         net.central.nbctl("--wait=hv lr-nat-del r0 -- lr-nat-add r0 snat 172.24.64.1 10.0.0.0/16")
         fill(net.first, options.connections)
-        report_load(net, "Without the setting", options.seconds, options.short)
+        report_load(net, "Without copies", options.seconds, options.short)
         first_copy(net, options.connections)
-        report_load(net, "With it", options.seconds, options.short)
-        if not has_module():
-            report_kernel_scans(net.standby, options.connections)
+        report_load(net, "With copies", options.seconds, options.short)
 
 
 if __name__ == "__main__":
