@@ -3,6 +3,7 @@
 #
 #   gateway_upgrade.sh ID DIR SCENARIO
 #   OTHERS=DIRECTORY        upstream's programs, for hv2 and hv3
+#   DRAINS=false            hv1 has no setting that lets it yield, so its switch has to carry out the standby
 #   EARLIER=DIRECTORY       the programs that hv1 runs before the upgrade
 set -eu
 ID=$1 DIR=$2 SCENARIO=$3 HERE=$(dirname "$0")
@@ -23,6 +24,7 @@ fi
 host hv2 192.168.209.112
 host hv3 192.168.209.113
 PATH=$ours
+for name in hv1 hv2; do on $name ovs-vsctl set Open_vSwitch . external_ids:ovn-copy-connections="${DRAINS:-true}"; done
 . "$HERE/two_gateways.sh"
 
 # A VM on the gateway itself, which must reach the standby meanwhile.
@@ -82,6 +84,13 @@ link_processes() {
 has_one_new_link_process() { [ "$(link_processes | wc -l)" = 1 ] && [ "$(link_processes)" != "$old_link_process" ]; }
 has_no_link_process() { [ -z "$(link_processes)" ]; }
 standby() { on hv1 ovs-appctl bfd/standby; }
+limit_standby() { # SECONDS
+    if [ "${DRAINS:-true}" = true ]; then
+        on hv1 ovn-appctl -t ovn-controller gateway-hand-over "$1"
+    else
+        on hv1 ovs-appctl bfd/standby "$1"
+    fi
+}
 cut_off() { ip -n "$ID-net" link set "to-$1" down; }
 
 upgrade() { # COMMAND of ovn-ctl, after the switch has restarted
@@ -122,13 +131,13 @@ image) # the commands of image/entrypoint.sh
 interrupted)
     on hv1 ovs-ctl restart
     served_by hv2
-    # Shorten the time limit, whose default the switch's own tests cover.
-    on hv1 ovs-appctl bfd/standby 1
+    # Shorten the time limit, whose default other tests cover.
+    limit_standby 1
     served_by hv1
     ;;
 standby_fails)
     on hv1 ovs-ctl restart
-    on hv1 ovs-appctl bfd/standby 3600
+    limit_standby 3600
     served_by hv2
     cut_off hv2
     served_by hv1

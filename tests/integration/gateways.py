@@ -1,4 +1,4 @@
-"""Two gateways and a compute host with real daemons, for the tests and the benchmark of gateways that yield."""
+"""Gateways and a compute host with real daemons, for the tests and the benchmark of gateways that yield."""
 
 import contextlib
 import os
@@ -46,22 +46,22 @@ class Router(NamedTuple):
 
 
 class Gateways:
-    """All routers prefer the gateway `first` to `standby`. Their VMs are on the host `compute`.
+    """The routers prefer the gateway `first` to `standby`, unless they are spread. Their VMs are on the host `compute`.
 
     `upstream` is the directory of upstream's installation, if its daemons are to run instead of ours.
     """
 
-    def __init__(self, site, upstream, *, on_module=False):
+    def __init__(self, site, upstream, *, on_module=False, gateways=2):
         self.site = site
         self.fabric = site.fabric
         self.outside = site.outside
         self.central = site.add(Central(site.directory, site.fabric, upstream))
         self.hosts = [
             site.add(Host(site.directory, site.fabric, number, upstream=upstream, on_module=on_module))
-            for number in (1, 2, 3)
+            for number in range(1, gateways + 2)
         ]
-        self.first, self.standby, self.compute = self.hosts
-        self.gateways = (self.first, self.standby)
+        self.first, self.standby, *_, self.compute = self.hosts
+        self.gateways = tuple(self.hosts[:-1])
         self.vms = {}
         if upstream:
             self.outside.complete_checksums("public")
@@ -71,27 +71,31 @@ class Gateways:
             "-- set Logical_Switch public other_config:broadcast-arps-to-all-routers=false"
         )
 
-    def add_routers(self, count):
+    def add_routers(self, count, *, is_spread=False):
+        """Spread routers prefer each gateway in turn."""
         routers = [Router(number) for number in range(count)]
         for start in range(0, count, ROUTERS_IN_A_COMMIT):
             commands = []
             for router in routers[start : start + ROUTERS_IN_A_COMMIT]:
-                commands += self._commands_for(router)
+                commands += self._commands_for(router, router.number if is_spread else 0)
             self.central.nbctl(" -- ".join(commands))
         return routers
 
-    def _commands_for(self, router):
+    def _commands_for(self, router, shift):
         """The router has Neutron's options, without which each router would learn the addresses of all others."""
         name = router.name
         addresses = f"{router.public_address(64)}/16 2001:db8:4::1:{router.number}/64"
         options = "options:dynamic_neigh_routers=true options:always_learn_from_arp_request=false"
+        priorities = {
+            gateway.chassis: 10 * (len(self.gateways) - (place - shift) % len(self.gateways))
+            for place, gateway in enumerate(self.gateways)
+        }
         return [
             f"lr-add {name} -- set Logical_Router {name} {options}",
             f"lrp-add {name} {name}-public {router.mac(1)} {addresses}",
             f"lsp-add-router-port public public-{name} {name}-public",
             f"set Logical_Switch_Port public-{name} options:nat-addresses=router",
-            f"lrp-set-gateway-chassis {name}-public {self.first.chassis} 20",
-            f"lrp-set-gateway-chassis {name}-public {self.standby.chassis} 10",
+            *(f"lrp-set-gateway-chassis {name}-public {host} {priority}" for host, priority in priorities.items()),
             f"ls-add {name} -- lrp-add {name} {name}-inside {router.mac(2)} 10.0.0.1/24",
             f"lsp-add-router-port {name} inside-{name} {name}-inside",
             f"lsp-add {name} vm{router.number} -- lsp-set-addresses vm{router.number} '{router.mac(3)} {VM_ADDRESS}'",
@@ -120,9 +124,11 @@ class Gateways:
 
     def await_sessions(self):
         """Until all BFD sessions are up, the gateway ports may change hands."""
-        command = "--bare --columns=bfd_status find Interface bfd:enable=true"
         for host in self.hosts:
-            eventually(lambda host=host: host.vsctl(command).split().count("state=up") == 2)
+            eventually(lambda host=host: self.sessions_up(host) == len(self.gateways))
+
+    def sessions_up(self, host):
+        return host.vsctl("--bare --columns=bfd_status find Interface bfd:enable=true").split().count("state=up")
 
     def await_claims_by(self, gateway):
         wanted = self.central.sbctl(f"get Chassis {gateway.chassis} _uuid")
@@ -164,10 +170,10 @@ def replace_controller(host, programs=INSTALLATION / "bin"):
 
 
 @contextlib.contextmanager
-def running_gateways(upstream=None, *, on_module=False):
+def running_gateways(upstream=None, *, on_module=False, gateways=2):
     # The directory has a short path, for the sake of its Unix sockets.
     with (
         tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory,
         contextlib.closing(Site(Path(directory))) as site,
     ):
-        yield Gateways(site, upstream, on_module=on_module)
+        yield Gateways(site, upstream, on_module=on_module, gateways=gateways)

@@ -40,9 +40,10 @@ def lost_without_a_controller(printed):
     return [int(count) for count in re.findall(r"lost without a controller: (\d+)", printed)]
 
 
+@pytest.mark.parametrize("drains", ["true", "false"])
 @pytest.mark.parametrize("way", ["commands", "units", "image"])
-def test_no_probe_is_lost_between_the_two_failovers(tmp_path, way):
-    assert lost_without_a_controller(play(tmp_path, way)) == [0, 0]
+def test_no_probe_is_lost_between_the_two_failovers(tmp_path, way, drains):
+    assert lost_without_a_controller(play(tmp_path, way, DRAINS=drains)) == [0, 0]
 
 
 @pytest.mark.reference
@@ -58,9 +59,10 @@ def test_no_probe_is_lost_in_an_upgrade_from_an_earlier_release(tmp_path, way):
     assert lost_without_a_controller(play(tmp_path, way, EARLIER=os.environ["PYOVN_EARLIER"])) == [0, 0]
 
 
+@pytest.mark.parametrize("drains", ["true", "false"])
 @pytest.mark.parametrize("scenario", ["interrupted", "standby_fails"])
-def test_gateway_returns_without_a_new_controller(tmp_path, scenario):
-    assert re.findall("leader: (.*)", play(tmp_path, scenario)) == ["hv2", "hv1"]
+def test_gateway_returns_without_a_new_controller(tmp_path, scenario, drains):
+    assert re.findall("leader: (.*)", play(tmp_path, scenario, DRAINS=drains)) == ["hv2", "hv1"]
 
 
 def test_gateway_without_a_standby_does_not_wait(tmp_path):

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.clouds.machines import Machine
 from tests.integration.gateways import (
     DRAIN,
     FAILOVER,
@@ -30,6 +31,7 @@ from tests.waiting import eventually
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 ROUTER = Router(0)
+NETWORKD = Path("/lib/systemd/systemd-networkd")
 NO_CARRIER = "the physical network public has no carrier"
 needs_earlier_release = pytest.mark.skipif(
     "PYOVN_EARLIER" not in os.environ, reason="needs PYOVN_EARLIER, the directory of an earlier release's programs"
@@ -193,6 +195,35 @@ def test_gateway_returns_after_its_uplink_has_proved_stable(net):
     eventually(lambda: "until the physical network public has proved stable" in findings_of(net.first))
     net.await_service_by(net.first)
     assert findings_of(net.first) == ""
+
+
+def test_probe_is_answered_by_a_next_hop_with_a_strict_rp_filter(net):
+    net.outside.sh("sysctl -qw net.ipv4.conf.public.rp_filter=1")
+    assert_wrong_vlan_moves_the_router(net, 4)
+    net.outside.sh("sysctl -qw net.ipv4.conf.public.rp_filter=0")
+
+
+@pytest.mark.skipif(not NETWORKD.exists(), reason="needs systemd-networkd")
+def test_probed_next_hop_gets_its_address_after_a_check_for_duplicates(net):
+    address = "172.24.4.2"
+    router = net.site.add(Machine(net.site.directory, "router"))
+    net.fabric.connect(router, "public")
+    net.configure(PROBE, f"public:{address}")
+    eventually(lambda: "does not answer" in findings_of(net.first))
+    settings = f"[Match]\nName=public\n[Address]\nAddress={address}/24\nDuplicateAddressDetection=ipv4\n"
+    # The service has mounts of its own. Without a writable /sys, systemd-networkd does not wait for udev.
+    script = f"""
+        mount -o remount,bind,ro /sys
+        for d in /run /etc/systemd/network /usr/lib/systemd/network; do [ ! -d $d ] || mount -t tmpfs tmpfs $d; done
+        mkdir -p /run/systemd/network; mkdir -m 777 /run/systemd/netif
+        echo '{settings}' >/run/systemd/network/public.network
+        SYSTEMD_LOG_TARGET=console exec {NETWORKD}
+    """
+    router.start("networkd", script)
+    eventually(lambda: address in router.sh("ip -o address") or "conflict" in router.log("networkd.out").lower())
+    assert address in router.sh("ip -o address")
+    eventually(lambda: "does not answer" not in findings_of(net.first))
+    router.stop("networkd")
 
 
 @pytest.mark.parametrize("version", [4, 6])
