@@ -133,8 +133,11 @@ LIMITS = (
     Paragraph("""Connections that begin while two gateways are both active, as during a partition, can break."""),
     Paragraph("""While the controller of the next gateway is stopped, a failure of that gateway's uplink is not
         noticed. The ports return two minutes after its last answer."""),
-    Paragraph("""An ARP probe has the source 0.0.0.0. A next hop that checks its own address for duplicates while it
-        starts (RFC 5227) can take that for a conflict. Only Linux has been tested as the next hop."""),
+    Paragraph("""An ARP probe has a source in 169.254.255.0/24. A next hop that ignores it gets one from 0.0.0.0 with
+        the hardware type of IEEE 802, which systemd-networkd does not take for a conflict with its address. Only Linux
+        has been tested as the next hop."""),
+    Paragraph("""If the next gateway's `ovn-controller` stops in the middle of a takeover, the ports return 30 seconds
+        after its last answer."""),
     Paragraph("""A router's connections are not copied if its ports are active on different gateways, or if it
         shares a conntrack zone (`snat-ct-zone`)."""),
     Paragraph("""A TCP connection that ends just before a move can stay in the new gateway's table until its

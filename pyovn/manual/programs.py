@@ -98,9 +98,9 @@ _RESTARTS = (
         in `saved-flows.failed` in the run directory."""),
     Paragraph("""To hand the flows to another switch, run `ovs-ctl save-flows DIRECTORY`, then `sh DIRECTORY/restore
         wait` before it starts, and `sh DIRECTORY/restore` afterwards."""),
-    Paragraph("""`ovs-ctl hand-over` makes a gateway leave its routers to a standby, as during a restart, and
-        `ovs-appctl bfd/standby 0` ends that state. If only the switch restarts, the routers return after 60
-        seconds."""),
+    Paragraph("""`ovs-ctl hand-over` makes a gateway leave its routers to a standby, as during a restart.
+        `ovn-appctl -t ovn-controller gateway-hand-over 0` ends that state, or `ovs-appctl bfd/standby 0` if the gateway
+        could not be drained."""),
 )
 
 

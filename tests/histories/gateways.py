@@ -1,9 +1,11 @@
-"""Histories of three gateways under link faults, power cuts, restarts, drains and a lost database.
+"""Histories of three gateways under link faults, power cuts, pauses, restarts, drains and a lost database. The first
+gateway also runs a VM.
 
 Each history runs in two labs: without the settings that let gateways yield, and with them. The invariants:
 
 - A path that works without the settings works with them, and loses only the brief time of the moves meanwhile.
 - If one gateway has failed uplinks and nothing else is wrong, every path works.
+- After the repair, inbound traffic works before any outbound packet has shown the physical network the way.
 - The ports do not keep moving, and in the end they are back on the preferred gateways.
 """
 
@@ -14,11 +16,14 @@ from random import Random
 
 from tests.controller.gateway.site import (
     CARDS,
+    COPY,
     DRAIN,
+    EAST_WEST,
     FAILOVER,
     HAIRPIN,
     INBOUND,
     OUT,
+    OWN_OUT,
     SECOND_INBOUND,
     SECOND_OUT,
     Site,
@@ -26,10 +31,14 @@ from tests.controller.gateway.site import (
 from tests.histories.seeds import Broken, Histories
 
 GATEWAYS = ("gw1", "gw2", "gw3")
-PATHS = (OUT, INBOUND, HAIRPIN, SECOND_OUT, SECOND_INBOUND)
+INBOUND_PATHS = (INBOUND, SECOND_INBOUND)
+PATHS = (*INBOUND_PATHS, OUT, HAIRPIN, SECOND_OUT)
+OWN_PATHS = (OWN_OUT, EAST_WEST)
+"""The paths from the VM on gw1."""
 PORTS = ("cr-r1-outside", "cr-r2-pub")
 NEXT_HOPS = {"outside": "172.16.0.1", "second": "172.17.0.1"}
 PROBES = "ovn-uplink-probe=" + ",".join(f"{network}:{address}" for network, address in NEXT_HOPS.items())
+ABSENCES = ("power", "pause")
 STEPS = 14
 STEP_S = 9
 BRIEF_S = 5.0
@@ -48,6 +57,8 @@ def draw(random):
             ("blip", gateway, network): 1,
             ("next hop", network): 1,
             ("power", gateway): 3,
+            ("pause", gateway): 3,
+            ("busy", gateway): 1,
             ("restart", gateway, "ovn-controller"): 2,
             ("restart", gateway, "ovs-vswitchd"): 1,
             ("drain", gateway): 4,
@@ -74,8 +85,12 @@ class Cloud:
                 self.repair()
             case ["wait"]:
                 pass
-            case [kind, gateway, *_] if kind != "power" and ("power", gateway) in self.faults:
+            case [kind, gateway, *_] if self.absence(gateway) not in (None, kind):
                 pass
+            case ["busy", gateway]:
+                net.nodes[gateway].ovn_controller.freeze()
+                net.wait(3)
+                net.nodes[gateway].ovn_controller.freeze(frozen=False)
             case ["blip", gateway, network]:
                 if ("carrier", gateway, network) not in self.faults:
                     self.site.link("down", gateway, network=network)
@@ -88,8 +103,12 @@ class Cloud:
             case _:
                 self._toggle(tuple(step))
 
+    def absence(self, gateway):
+        """The kind of fault that keeps a gateway from doing anything, if it has one."""
+        return next((kind for kind in ABSENCES if (kind, gateway) in self.faults), None)
+
     def repair(self):
-        for fault in sorted(self.faults, key=lambda fault: (fault[0] != "power", fault)):
+        for fault in sorted(self.faults, key=lambda fault: (fault[0] not in ABSENCES, fault)):
             self._toggle(fault)
 
     def _toggle(self, fault):
@@ -112,6 +131,13 @@ class Cloud:
                 for lasting in sorted(self.faults):
                     if lasting[0] in ("carrier", "silence") and lasting[1] == gateway:
                         self._apply(lasting, begins=True)
+            case ["pause", gateway]:
+                # The switch wakes first, so the controller may miss that the sessions were down.
+                node = site.net.nodes[gateway]
+                site.net.cable(gateway, "down" if begins else "up")
+                node.vswitchd.freeze(frozen=begins)
+                site.net.wait(0 if begins else 1.5)
+                node.ovn_controller.freeze(frozen=begins)
             case ["drain", gateway] if self.has_settings:
                 site.set(DRAIN if begins else DRAIN.replace("true", "false"), gateway)
             case ["database"]:
@@ -120,7 +146,7 @@ class Cloud:
 
 def build(seed, *, has_settings):
     random = Random(seed)
-    settings = (FAILOVER, PROBES) if has_settings else ()
+    settings = (FAILOVER, PROBES, COPY) if has_settings else (COPY.replace("true", "false"),)
     site = Site(*settings, hosts=("c1", "c2", *GATEWAYS), far="c2", db1="c2")
     site.add_second_router(*random.sample(GATEWAYS, random.choice((2, 3))))
     site.pings_a_second = 2
@@ -138,15 +164,19 @@ def play(seed, steps):
 
     for number, step in enumerate(steps):
         seconds = STABLE_S if step == ["wait"] else STEP_S
-        during = [cloud.site.lost(seconds, partial(cloud.take, step), *PATHS) for cloud in (plain, yielding)]
-        after = [cloud.site.lost(1, None, *PATHS) for cloud in (plain, yielding)]
+        # Outbound packets would hide a missing announcement, so every other step has none.
+        paths = INBOUND_PATHS if number % 2 else PATHS
+        if paths == PATHS and not plain.absence("gw1") and step[0] not in ABSENCES:
+            paths += OWN_PATHS
+        during = [cloud.site.lost(seconds, partial(cloud.take, step), *paths) for cloud in (plain, yielding)]
+        after = [cloud.site.lost(1, None, *paths) for cloud in (plain, yielding)]
         place = f"step {number}, with the faults {sorted(plain.faults)}"
-        for path, without, with_settings in zip(PATHS, *after):
+        for path, without, with_settings in zip(paths, *after):
             if with_settings == 1 and without < 1:
                 raise Broken("a working path fails", path, place)
             if with_settings == 1 and has_only_one_failed_gateway(plain.faults):
                 raise Broken("a standby is not used", path, place)
-        for path, without, with_settings in zip(PATHS, *during):
+        for path, without, with_settings in zip(paths, *during):
             if with_settings > without + BRIEF_S:
                 raise Broken("a move takes too long", path, without, with_settings, place)
 
@@ -156,10 +186,13 @@ def play(seed, steps):
     holders = [yielding.site.holder(port) for port in PORTS]
     if holders != preferred:
         raise Broken("the ports do not return", holders, preferred)
+    for paths in (INBOUND_PATHS, PATHS + OWN_PATHS):
+        if any(losses := yielding.site.lost(1, None, *paths)):
+            raise Broken("a path stays dead after the repair", paths, losses)
 
 
 def _check_rest(cloud):
-    running = [gateway for gateway in GATEWAYS if ("power", gateway) not in cloud.faults]
+    running = [gateway for gateway in GATEWAYS if not cloud.absence(gateway)]
 
     def changes():
         return sum(cloud.site.log(gateway).count("|binding|") for gateway in running)
