@@ -1,8 +1,10 @@
-"""The work of deciding to yield does not grow with the number of routers."""
+"""The work of deciding to yield does not grow with the number of routers, and a move is spread over many turns."""
+
+from collections import Counter
 
 import pytest
 
-from tests.controller.gateway.site import FAILOVER, PROBE, Site
+from tests.controller.gateway.site import DRAIN, FAILOVER, PROBE, Site
 
 pytestmark = pytest.mark.long
 
@@ -59,3 +61,25 @@ def test_work_is_the_same_with_four_times_the_routers():
     assert small["blip"] > 0
     assert small["a minute of yielding"] == 0
     assert costs(16) == small
+
+
+def test_no_turn_follows_a_drain_for_all_ports(monkeypatch):
+    routers = 16
+    site = Site(FAILOVER)
+    add_routers(site, range(routers))
+    monkeypatch.setattr("pyovn.controller.controller.CHANGES_A_TURN", 4)
+    agent = site.net.nodes["gw1"].agent
+    turns = []
+    tick = agent.tick
+
+    def counted_tick(now):
+        turns.append(Counter())
+        tick(now)
+
+    monkeypatch.setattr(agent, "tick", counted_tick)
+    agent.db.on_run = lambda function, _: turns[-1].update([function.__name__])
+    site.set(DRAIN, "gw1")
+    site.net.wait(2)
+    elections = [turn["leads"] for turn in turns]
+    assert sum(elections) >= routers
+    assert max(elections) <= routers // 2
