@@ -224,7 +224,7 @@ class Control:
                     closing(service.Preloaded(switch, is_supervised=bool(self.settings["supervised"])))
                 )
                 preloaded.await_loaded()
-            stack.enter_context(standby.drained())
+            stack.enter_context(standby.drained(switch))
             had_saved_flows = self._saved.exists()
             self._save_for_restart()
             with uninterrupted():

@@ -33,6 +33,8 @@ DRAIN_S = 75
 """How long a drain may take. It waits at most a minute for the copies of connections."""
 TAKEOVER_S = 5
 """How long the other gateways may take to claim the ports."""
+SESSIONS_S = 10
+"""How long the BFD sessions of a new switch may take to come up."""
 RELEASE_S = 10
 """How long the old ovn-controller may take to remove the flows of an active gateway."""
 STEP_S = 0.1
@@ -58,7 +60,7 @@ def drain(seconds: int = UNTIL_RESTART_S) -> bool:
 
 
 @contextmanager
-def drained() -> Iterator[None]:
+def drained(switch: Daemon) -> Iterator[None]:
     """If possible, keep the gateway drained during the block, and then until its ovn-controller restarts."""
     if not drain(UNTIL_READY_S):
         yield
@@ -70,6 +72,8 @@ def drained() -> Iterator[None]:
     except ServiceError:
         limit_drain(0)
         raise
+    # By its sessions, the next command tells a gateway that has handed over from one that boots.
+    _await(lambda: _has_yielded(switch), SESSIONS_S)
     limit_drain(UNTIL_RESTART_S)
     say_how_long()
 
