@@ -12,6 +12,9 @@ from typing import NamedTuple
 from pyovn.replacement.clustered import database_files, is_clustered
 from pyovn.runtime.process.pidfile import holder_of
 
+FIRST_INHERITED = 3
+"""systemd's first descriptor for sockets (sd_listen_fds(3))."""
+
 
 class Running(NamedTuple):
     program: str
@@ -22,6 +25,8 @@ class Running(NamedTuple):
     """Empty if this user may not see it."""
     unit: str
     """Its systemd unit, if it has one of its own."""
+    inherited: range = range(0)
+    """The descriptors of the sockets that systemd has passed to it."""
 
     @property
     def is_pyovn(self) -> bool:
@@ -49,14 +54,18 @@ def running_in(directories: Iterable[str]) -> list[Running]:
 
 def _described(process: Path, instance: str) -> Running:
     executable = ""
+    environment = b""
     with suppress(PermissionError):
         executable = os.readlink(process / "exe")
+        environment = (process / "environ").read_bytes()
     # A daemon that somebody has started by hand may be in a unit such as ssh.service.
     unit = re.search(r"/((?:ov[ns]|openvswitch)[\w@.-]*)\.service$", (process / "cgroup").read_text(), re.MULTILINE)
+    sockets = re.search(rb"(?:^|\0)LISTEN_FDS=(\d+)", environment)
     return Running(
         program=(process / "comm").read_text().strip(),
         instance=instance,
         arguments=os.fsdecode((process / "cmdline").read_bytes()).rstrip("\0").split("\0")[1:],
         executable=executable,
         unit=unit[1] if unit else "",
+        inherited=range(FIRST_INHERITED, FIRST_INHERITED + int(sockets[1])) if sockets else range(0),
     )

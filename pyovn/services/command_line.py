@@ -12,7 +12,6 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, parse
 from pyovn.cli.version import version_text
 from pyovn.core.paths import ovn_paths, ovs_paths, switch_lock_file
-from pyovn.core.remote import server_remote_error
 from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.pki import PkiError
 from pyovn.services import commands, keys, service, successors, systemd
@@ -59,39 +58,27 @@ def check_restart(daemons: Sequence[Daemon], settings: Settings, *, keeps_files:
     """
     systemd.check_restart(daemons, settings)
     check_start(daemons, settings, keeps_files=keeps_files)
-    successors.check_code(daemons)
 
 
-def check_start(daemons: Iterable[Daemon], settings: Settings, *, keeps_files: bool = True) -> None:
-    """Raise `ServiceError` if a daemon could not start with these options and its database file."""
+def check_start(daemons: Sequence[Daemon], settings: Settings, *, keeps_files: bool = True) -> None:
+    """Raise `ServiceError` if a daemon could not start with these options, its database file and its code."""
     for daemon in daemons:
         service.check_start(daemon)
         _check_options(daemon, settings)
         if daemon.file and keeps_files:
             check_file(daemon.file, daemon.control or daemon.name)
+    successors.check(daemons)
 
 
 def _check_options(daemon: Daemon, settings: Settings) -> None:
-    # A cluster's member is upstream's server, which accepts more forms of remotes.
-    is_cluster_member = bool(daemon.file and daemon.file.cluster)
     for word in daemon.command:
-        if word.startswith("--rotate="):
-            from pyovn.daemons.real.logging import VlogError, rotation_of
-
-            try:
-                rotation_of(word.partition("=")[2])
-            except VlogError as error:
-                raise ServiceError(str(error)) from None
-        elif word.startswith("--remote=punix:"):
+        if word.startswith("--remote=punix:"):
             need_folder(word.partition(":")[2])
-        elif word.startswith("--remote=") and not is_cluster_member:
-            if message := server_remote_error(word.removeprefix("--remote=")):
-                raise ServiceError(message)
         elif word.startswith("relay:") and word.endswith(":"):
             raise ServiceError("a relay needs its source: add --db-sb-relay-remote=REMOTES, and its other options")
-    if settings.extra or any(name.endswith(("-options", "-log")) for name in settings.given):
-        # Check the extra options by running the daemon with --version: it parses all options before it prints its
-        # version.
+    has_extra_options = settings.extra or any(name.endswith(("-options", "-log")) for name in settings.given)
+    if has_extra_options and not commands.is_ours(daemon.command[0]):
+        # Upstream's server parses all options before it prints its version.
         commands.run(*daemon.command, "--version")
 
 

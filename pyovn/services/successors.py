@@ -1,4 +1,4 @@
-"""Checks that the code of daemons can be loaded, before a restart stops their running predecessors.
+"""Checks that daemons can load their code and accept their options, before a restart stops their predecessors.
 
 The check runs in a new interpreter, because a damaged compiled module can crash its process.
 """
@@ -8,29 +8,27 @@ from __future__ import annotations
 import importlib
 import subprocess
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from pyovn.cli.services.daemon import Daemon
-from pyovn.services import commands, service
+from pyovn.services import commands
 from pyovn.services.commands import ServiceError
 
 LOAD_LIMIT_S = 120.0
 
 
-def check_code(daemons: Iterable[Daemon]) -> None:
-    """Raise `ServiceError` if a running daemon's program belongs to this installation, and cannot be loaded."""
-    programs = {daemon.command[0] for daemon in daemons if service.pid_of(daemon)}
-    for program in sorted(programs):
-        if not commands.is_ours(program):
-            continue
-        problem = _problem_of(program)
+def check(daemons: Iterable[Daemon]) -> None:
+    """Raise `ServiceError` if a daemon's program belongs to this installation, and could not start."""
+    for daemon in daemons:
+        program = daemon.command[0]
+        problem = _problem_of(daemon.command) if commands.is_ours(program) else ""
         if problem:
             raise ServiceError(f"the next {program} cannot start ({problem}); nothing was stopped")
 
 
-def _problem_of(program: str) -> str:
-    """The reason why a program's code cannot be loaded; empty if it can."""
-    command = [sys.executable, "-P", "-m", __name__, program]
+def _problem_of(words: Sequence[str]) -> str:
+    """The reason why a command line cannot start its daemon; empty if it can."""
+    command = [sys.executable, "-P", "-m", __name__, *words]
     try:
         done = subprocess.run(
             command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=LOAD_LIMIT_S, check=False
@@ -47,11 +45,18 @@ def _problem_of(program: str) -> str:
     return lines[-1] if lines else f"loading its code ended with status {done.returncode}"
 
 
-def _load(program: str) -> None:
-    module = importlib.import_module(f"pyovn.programs.{program.replace('-', '_')}")
-    if program == "ovs-vswitchd":
+def _try(name: str, *arguments: str) -> None:
+    from pyovn.daemons.real.refusals import refusals
+
+    module = importlib.import_module(f"pyovn.programs.{name.replace('-', '_')}")
+    if name == "ovs-vswitchd":
         module.import_switch()
+    program = module.program() if name == "ovs-vswitchd" else module.PROGRAM
+    try:
+        sys.exit(next(refusals(program, arguments), None))
+    except OSError as error:
+        sys.exit(f"{error.filename}: {error.strerror}")
 
 
 if __name__ == "__main__":
-    _load(sys.argv[1])
+    _try(*sys.argv[1:])

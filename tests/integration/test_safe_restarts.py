@@ -89,6 +89,8 @@ def test_cluster_member_is_not_restarted_without_its_cluster_options(central):
         "--db-nb-create-insecure-remote=yes --db-nb-addr=localhost",
         "--db-nb-create-insecure-remote=yes --db-nb-port=99999",
         "-- --remote=pvsock:3",
+        "-- --remote ptcp:6641:localhost",
+        "-- --sync-from vsock:1",
     ],
 )
 def test_database_is_not_restarted_with_an_invalid_remote(central, options):

@@ -421,6 +421,7 @@ def test_manual_has_the_table_of_tested_releases():
         ("ovsdb-server", "--remote=pfd:3 --remote=db:a,b,c --remote=ptcp:6641:[::1] -vfile:info", ""),
         ("ovsdb-server", "relay:OVN_Southbound:tcp:192.0.2.1:6642,cid:1234 --sync-from=ssl:a.test:6641", ""),
         ("ovsdb-server", "--remote=pvsock:3", "pvsock:3"),
+        ("ovsdb-server", "--remote=pfd:4", "pfd:4"),
         ("ovsdb-server", "--remote=ptcp:6641:central.test", "central.test"),
         ("ovsdb-server", "--sync-from=vsock:1", "vsock:1"),
         ("ovsdb-server", "relay:OVN_Southbound:tcp:192.0.2.1:6642,vsock:1", "vsock:1"),
@@ -434,7 +435,7 @@ def test_manual_has_the_table_of_tested_releases():
 )
 def test_values_on_the_command_line_are_checked(tmp_path, program, arguments, refused):
     (config := tmp_path / "config.json").write_text('{"remotes": {"pvsock:4": {}}, "databases": {}}')
-    process = Running(program, program, arguments.replace("CONFIG", str(config)).split(), "", unit="")
+    process = Running(program, program, arguments.replace("CONFIG", str(config)).split(), "", "", range(3, 4))
     found = list(command_line(program, SimpleNamespace(running=lambda name: [process])))
     assert [isinstance(each, Obstacle) and refused in each.problem for each in found] == [True] * bool(refused)
 
