@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.schemas.setting import AGENT, CLIENT, COMPILER, ZONES, Choice, Flag, Number, Settings, Text
+from pyovn.schemas.setting import AGENT, CLIENT, COMPILER, ZONES, Choice, ClampedNumber, Flag, Number, Settings, Text
 
 _UINT32 = 4294967295
 _MAX_TUNNEL_KEY = 16777215
@@ -240,10 +240,10 @@ class SwitchConfig(Settings, of="Logical_Switch.other_config"):
     mcast_table_size = Number("mcast_table_size", 1, 32766, 2048)
     """The maximum number of learned multicast groups."""
 
-    mcast_idle_timeout = Number("mcast_idle_timeout", 15, 3600, 300)
+    mcast_idle_timeout = ClampedNumber("mcast_idle_timeout", 15, 3600, 300)
     """The time after which a multicast group without new reports expires, in seconds."""
 
-    mcast_query_interval = Number("mcast_query_interval", 1, 3600, 150)
+    mcast_query_interval = ClampedNumber("mcast_query_interval", 1, 3600, 150)
     """Seconds between queries; half of `mcast_idle_timeout` if not set."""
 
     mcast_query_max_response = Number("mcast_query_max_response", 1, 10, 1)
@@ -605,10 +605,10 @@ class RouterAdvertisements(Settings, of="Logical_Router_Port.ipv6_ra_configs"):
     send_periodic = Flag("send_periodic")
     """Send router advertisements periodically, not only in reply to solicitations."""
 
-    max_interval = Number("max_interval", 4, 1800, 600)
+    max_interval = ClampedNumber("max_interval", 4, 1800, 600)
     """The maximum interval between periodic advertisements, in seconds."""
 
-    min_interval = Number("min_interval", 3, 1350, 200)
+    min_interval = ClampedNumber("min_interval", 3, 1350, 200)
     """The minimum interval between periodic advertisements, in seconds; a third of `max_interval` if not set."""
 
     rdnss = Text("rdnss", "an IPv6 address")
@@ -649,7 +649,7 @@ class LoadBalancerOptions(Settings, of="Load_Balancer.options"):
     address_family = Choice("address-family", "ipv4", "ipv6", default="ipv4")
     """With `template`: the address family of the variables' values."""
 
-    affinity_timeout = Number("affinity_timeout", 0, 65535)
+    affinity_timeout = ClampedNumber("affinity_timeout", 0, 65535)
     """Session affinity: for how many seconds a client's new connections go to the same backend; 0 disables affinity."""
 
     ct_flush = Flag("ct_flush", readers=(AGENT,))

@@ -10,7 +10,7 @@ value:
 
     SwitchConfig.mcast_snoop(switch.other_config)        # True or False
 
-An invalid value counts as not set; `Setting.fault` says what is wrong with it.
+`Setting.fault` says what is wrong with an invalid value, and `Setting.effect` what it counts as.
 """
 
 from __future__ import annotations
@@ -67,6 +67,10 @@ class Setting(str, Generic[T]):
     def fault(self, text: str) -> str:
         """Describe what is wrong with the value `text`, or return "" if it is valid."""
         raise NotImplementedError
+
+    def effect(self, text: str) -> str:
+        """What the invalid value `text` counts as."""
+        return "not set"
 
     @property
     def examples(self) -> tuple[str, ...]:
@@ -127,6 +131,22 @@ class Number(Setting[int]):
         if number is None:
             return "is not a whole number"
         return "" if self.low <= number <= self.high else f"is not from {self.low} to {self.high}"
+
+
+class ClampedNumber(Number):
+    """A number that counts as `low` or `high` if it is beyond that."""
+
+    def __call__(self, given: Mapping[str, str]) -> int:
+        number = self._clamped(given.get(self, ""))
+        return self.default if number is None else number
+
+    def effect(self, text: str) -> str:
+        number = self._clamped(text)
+        return super().effect(text) if number is None else str(number)
+
+    def _clamped(self, text: str) -> int | None:
+        number = whole(text)
+        return None if number is None or number < 0 else max(self.low, min(number, self.high))
 
 
 class Text(Setting[str]):
@@ -245,7 +265,7 @@ def fault(settings: type[Settings], key: str, value: str) -> str:
         meant = nearest(settings, key) if key else None
         return f"{name}:{key} has no effect; did you mean {meant}?" if meant else ""
     wrong = setting.fault(value) if value else ""
-    return f'{name}:{key} "{value}" {wrong}, and counts as not set' if wrong else ""
+    return f'{name}:{key} "{value}" {wrong}, and counts as {setting.effect(value)}' if wrong else ""
 
 
 def nearest(settings: type[Settings], key: str) -> Setting[object] | None:

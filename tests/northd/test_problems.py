@@ -157,6 +157,8 @@ LEASE = {"server_id": "10.0.0.1", "server_mac": "00:00:00:00:00:01", "lease_time
             "duplicate logical router port end",
         ),
         ([*router(router_port("end", MAC)), *switch(port("end"))], "end", "duplicate logical router port end"),
+        ([LoadBalancer("lb", name="lb", options={"affinity_timeout": "86400"})], "lb", "counts as 65535"),
+        (switch(other_config={"mcast_idle_timeout": "5"}), "sw", "counts as 15"),
         ([ACL("a", name="web", match="1", log=True, meter="m")], "web", 'meter "m" does not exist'),
         (
             [DHCPOptions("v4", cidr="10.0.0.0/24"), *switch(port("vm", dhcpv4_options="v4"))],

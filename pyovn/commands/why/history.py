@@ -104,7 +104,7 @@ def run(
     else:
         head = [_headline(now), ""] if history.causes else answer_lines(answer)
         call.out.write(as_text([*head, *history_lines(history, everything="all" in call.options)]))
-    return exit_status(answer.verdict)
+    return exit_status(answer.verdict, answer.always)
 
 
 def from_log(

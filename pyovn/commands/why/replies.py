@@ -33,10 +33,11 @@ CHECK_HOSTS = (
 )
 
 
-def exit_status(verdict: Verdict) -> int:
+def exit_status(verdict: Verdict, always: bool | None = True) -> int:
+    """The status for a verdict. Traffic that passes only sometimes has failed, as for `pyovn check`."""
     if not verdict.certain:
         return WRONG
-    return YES if verdict.reached else NO
+    return YES if verdict.reached and always is not False else NO
 
 
 def reply_for(
@@ -62,7 +63,7 @@ def reply_for(
         answer = replace(answer, advice=(advice,))
 
     output = as_json(answer) if "json" in options else as_text(answer_lines(answer))
-    return Reply(exit_status(answer.verdict), output, may_be_in_log=answer.may_be_in_log)
+    return Reply(exit_status(answer.verdict, answer.always), output, may_be_in_log=answer.may_be_in_log)
 
 
 def about_pair(

@@ -22,6 +22,7 @@ from pyovn.northd.problems import (
     links,
     matches,
     neutron,
+    renumbering,
     routers,
     settings,
     shadowed,
@@ -73,6 +74,7 @@ _UNLOGGED = (
     *uplinks.PARTS,
     *links.PARTS,
     *floating_ips.PARTS,
+    *renumbering.PARTS,
 )
 
 _LOGGED = [_with_rows(*part) for part in _MISTAKES]

@@ -7,7 +7,7 @@ import pytest
 
 from pyovn.catalogue.fix import line_of
 from pyovn.commands import doctor
-from pyovn.diagnostics.tools.doctor import next_hop_probes, physical, ports
+from pyovn.diagnostics.tools.doctor import daemons, next_hop_probes, physical, ports
 from pyovn.diagnostics.tools.doctor.report import result_of
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from tests.commands.running import run_on_system
@@ -32,6 +32,14 @@ def on_segments(mappings):
 @pytest.mark.parametrize("mappings", ["seg1:br-ex", "seg2:br-ex"])
 def test_host_needs_only_one_segment_of_a_switch(mappings):
     assert list(physical.mappings(on_segments(mappings))) == []
+
+
+def test_malformed_and_misspelled_settings_are_reported(monkeypatch):
+    monkeypatch.setattr(daemons, "controller", lambda node: ())
+    settings = {"ovn-uplink-failover": "yes", "ovn-monitor-al": "true", "ovn-bridge": "br-int", "rack": "7"}
+    misspelled, malformed = daemons.controller_and_settings(node_with({}, settings=settings))
+    assert "did you mean ovn-monitor-all?" in misspelled.sentence
+    assert '"yes" is neither true nor false' in malformed.sentence
 
 
 def test_host_without_a_segment_gets_all_of_them_as_alternatives():

@@ -74,6 +74,15 @@ def test_record_of_an_old_domain_is_revealed(net):
     ), text
 
 
+def test_name_that_two_rows_have_resolves_to_the_addresses_of_both(net):
+    offer(net, "dns_server=172.16.0.1")
+    add_record(net, "web.former")
+    again = "--id=@d create DNS records:web.former=10.0.1.77 -- add Logical_Switch web dns_records @d"
+    net.must(next(iter(net.nodes)), f"ovn-nbctl --wait=hv -- {again}")
+    first_line = why(net, "vm1 dns web.former")[1].splitlines()[0]
+    assert "10.0.1.3" in first_line and "10.0.1.77" in first_line
+
+
 def test_router_as_dns_server_answers_for_the_records(net):
     offer(net, "dns_server=10.0.1.1")
     add_record(net, "web.lxd")

@@ -75,10 +75,9 @@ def test_vip_with_a_missing_backend_is_reported_as_only_sometimes_reachable(net)
     assert table(net, "web 10.0.9.9", "sometimes") == [("vm1 vm3", "10.0.9.9", "tcp/80")] and not table(
         net, "web 10.0.9.9"
     )
-    assert "not always: no port has the address 10.0.2.99" in net.must("node1", "pyovn why vm1 10.0.9.9 tcp/80")
-    assert net.must("node1", "pyovn why vm1 10.0.9.9 tcp/80").startswith(
-        "yes: the configuration lets vm1 reach 10.0.9.9, but only sometimes\n"
-    )
+    single = net.sh("node1", "pyovn why vm1 10.0.9.9 tcp/80")
+    assert single.status == 1 and "not always: no port has the address 10.0.2.99" in single.out
+    assert single.out.startswith("yes: the configuration lets vm1 reach 10.0.9.9, but only sometimes\n")
     assert "it passes only sometimes" in net.sh("node1", "echo must vm1 10.0.9.9 tcp/80 | pyovn check -").out
 
 

@@ -89,13 +89,14 @@ def _full_names(name: str, domains: Sequence[str]) -> list[str]:
 
 
 def _records(question: Question) -> dict[str, Record]:
-    """The records of the sender's switch that have addresses, by name."""
+    """The records of the sender's switch that have addresses, by name. OVN answers from all rows that have a name."""
     assert question.start.port is not None
-    records = {}
+    records: dict[str, Record] = {}
     for row in dns_rows(question.network, question.start.port.datapath):
         for name, value in row.records.items():
             if addresses := tuple(addresses_of_record(value)):
-                records[name] = Record(row.uuid, addresses)
+                earlier = records.get(name, Record(row.uuid, ()))
+                records[name] = Record(earlier.row, tuple(dict.fromkeys(earlier.addresses + addresses)))
     return records
 
 

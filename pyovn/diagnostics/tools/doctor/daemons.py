@@ -12,6 +12,7 @@ from functools import partial
 
 from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import Blank, Fix, chained, command, parse_line, setting_fix
+from pyovn.catalogue.host_facts import IgnoredSetting, fix_for
 from pyovn.core.listing import counted
 from pyovn.diagnostics.model.network.words import vsctl
 from pyovn.diagnostics.tools.doctor.findings import (
@@ -33,7 +34,7 @@ from pyovn.diagnostics.tools.doctor.node import (
 from pyovn.diagnostics.tools.doctor.releases import own_release
 from pyovn.diagnostics.tools.doctor.services import restart, restart_switch, start_switch, with_its_options
 from pyovn.diagnostics.tools.doctor.system import CannotCheck, NoAnswer, UnusableTlsFiles, error_of
-from pyovn.schemas import sb, vswitch
+from pyovn.schemas import sb, setting, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 
@@ -108,8 +109,18 @@ def _waits_for_flows(node: Node) -> bool:
     return any(SwitchSettings.flow_restore_wait(row.other_config) for row in rows)
 
 
+def controller_and_settings(node: Node) -> Iterator[Fault]:
+    """Check `ovn-controller`, its settings, and its connections to the southbound database and the bridge."""
+    yield from controller(node)
+    for key, value in sorted(node.settings.items()):
+        # The check of the tunnels reports a wrong type.
+        wrong = setting.fault(HostIds, key, value) if key != HostIds.ovn_encap_type else ""
+        if wrong:
+            yield host_fault(wrong, "the Open_vSwitch row has that value", fix_for(IgnoredSetting(key)))
+
+
 def controller(node: Node) -> Iterator[Fault]:
-    """Check `ovn-controller`, and its connections to the southbound database and the integration bridge."""
+    """The faults of `ovn-controller` that can lose packets."""
     yield from _daemon_faults(node)
     yield from _unusable_flows(node)
     if node.locks_out_controller:

@@ -96,7 +96,12 @@ CHECKS = {
     "central daemons": Check(daemons.central_daemons, Role.CENTRAL_SERVERS),
     "database files": Check(database_files, Role.NORTHBOUND_FILE),
     "switch": Check(daemons.switch_daemons, Role.HOST, in_why=[_OF_WHOLE_HOST]),
-    "ovn-controller": Check(daemons.controller, Role.HOST, needs_flows=True, in_why=[InWhy(explains_no=True)]),
+    "ovn-controller": Check(
+        daemons.controller_and_settings,
+        Role.HOST,
+        needs_flows=True,
+        in_why=[InWhy(daemons.controller, explains_no=True)],
+    ),
     "southbound listeners": Check(listeners.southbound_listeners, Role.SOUTHBOUND_SERVER),
     "relay listeners": Check(listeners.relay_listeners, Role.RELAY),
     "other hosts": Check(other_hosts, Role.CENTRAL),
