@@ -53,7 +53,7 @@ def refusals(program: Program, arguments: Sequence[str], inherited: Collection[i
 
 def _remotes(program: Program, options: Options) -> tuple[list[str], list[str]]:
     """The addresses that a daemon would listen on, and those that it would connect to."""
-    listeners = []
+    listeners: list[str] = []
     if program.name == "ovsdb-server":
         listeners += options.all("remote")
         relays = filter(None, map(relay_operand, options.operands))
