@@ -267,11 +267,29 @@ def test_yes_says_whether_large_replies_were_tested(net):
 
 
 @LONG
-@pytest.mark.xfail(reason="a burst size below one packet loses large packets as a small MTU does", strict=True)
-def test_rate_limit_is_not_blamed_on_the_tunnel(net):
-    nb(net, "qos-add web from-lport 100 ip rate=8 burst=8")
+@pytest.mark.parametrize("direction", ["from-lport", "to-lport"])
+def test_burst_below_one_packet_is_not_blamed_on_the_tunnel(net, direction):
+    nb(net, f"qos-add web {direction} 100 'ip4.dst == 10.0.1.3' rate=8 burst=8")
+    status, text = probe(net, "vm1 10.0.1.3 icmp")
+    assert status == 1 and "drops all packets of" in text and "bandwidth:burst=" in text, text
+    assert "ip link set" not in text, text
+
+
+@LONG
+def test_rate_limit_that_other_traffic_fills_is_named(net):
+    nb(net, "qos-add web from-lport 100 'ip4.dst == 10.0.1.3' rate=1 burst=16")
+    net.sh("vm1", "ping -c 3 -i 0.01 -W 0.01 -s 1300 10.0.1.3")
+    status, text = probe(net, "vm1 10.0.1.3 icmp")
+    assert status == 2 and "rate limit 1 kbit/s has dropped" in text.splitlines()[0], text
+
+
+@LONG
+def test_rate_limit_with_room_hides_no_narrow_tunnel(net):
+    nb(net, "qos-add web from-lport 100 'inport == \"vm1\"' rate=100000")
+    assert "rate limit 100000 kbit/s" in probe(net, "vm1 vm2 icmp")[1]
+    net.cable("n2", "mtu=1500")
     status, text = probe(net, "vm1 vm2 icmp")
-    assert status != 0 and "ip link set" not in text, text
+    assert status == 1 and "drops packets" in text and "QoS" not in text.splitlines()[0], text
 
 
 @LONG

@@ -14,6 +14,7 @@ from pyovn.diagnostics.engine.explain.notes import machine_mtu, overhead
 from pyovn.diagnostics.engine.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.engine.explain.path import host_name
 from pyovn.diagnostics.engine.explain.question import Question
+from pyovn.diagnostics.engine.explain.rate_limits import rate_limits
 from pyovn.diagnostics.engine.explain.segments import crossings
 from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.network.addresses import text_of
@@ -41,6 +42,7 @@ def depends(question: Question) -> Iterator[str]:
     """The conditions for the request and the reply to pass. The result may contain duplicates."""
     for leg in question.legs:
         yield from deciding_rows(question, leg)
+        yield from (limit.title for limit in rate_limits(question, leg))
         if leg is question.there and question.start.port is None and node_of(question.network, question.start.key):
             yield f"the node's gateway bridge, which gives its packets for services the source {leg.source}"
         yield from (fact.sentence for fact in leg.facts if not fact.is_implied)

@@ -54,6 +54,7 @@ NORTHBOUND: dict[type[Table], str] = {
     nb.NBGlobal: "nb_cfg sb_cfg options",
     nb.NetworkFunction: "inport outport",
     nb.PortGroup: "name ports acls",
+    nb.QoS: "match",
 }
 """For each northbound table, the columns that are fetched besides `_uuid`."""
 SOUTHBOUND: dict[type[Table], str] = {

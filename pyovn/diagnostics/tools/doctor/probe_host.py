@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
-from functools import cached_property
+from functools import cached_property, partial
 
 from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.model.network.addresses import PROTOCOLS, PortAddress, addresses_in, mac_in, text_of
@@ -109,6 +109,14 @@ class NodeProbeHost:
 
     def datapath_ports(self) -> str:
         return self._node.system.ask("ovs-vswitchd", "dpif/show")
+
+    def meter_drops(self, cookie: int) -> int | None:
+        run = partial(self._node.system.run, "ovs-ofctl", "-O", CONTROLLER_PROTOCOL)
+        meter = re.search(r"\bmeter:(\d+)", run("dump-flows", self.integration_bridge, f"cookie={cookie:#x}/-1"))
+        if meter is None:
+            return None
+        statistics = run("meter-stats", self.integration_bridge, f"meter={meter[1]}")
+        return sum(map(int, re.findall(r"\bpacket_count:(\d+)", statistics)))
 
     def tracked_ports(self, port: str, datapaths: Collection[str]) -> set[int]:
         node = self._node

@@ -189,6 +189,9 @@ class ProbeHost(Protocol):
     def datapath_ports(self) -> str:
         """The output of `dpif/show`."""
 
+    def meter_drops(self, cookie: int) -> int | None:
+        """The packets that the meter of the flows with this cookie has dropped; None if there is no such meter."""
+
     def tracked_ports(self, port: str, datapaths: Collection[str]) -> set[int]:
         """The L4 ports and ICMP identifiers of the connections in the conntrack zones of a logical port and of some
         routers.

@@ -28,6 +28,7 @@ from pyovn.diagnostics.tools.probe.local_path import LocalPath
 from pyovn.diagnostics.tools.probe.locating import Locator, narrow_device
 from pyovn.diagnostics.tools.probe.outcome import ANSWERED, LOCATED, UNLOCATED, Outcome, located, stronger
 from pyovn.diagnostics.tools.probe.packets import DnsQuery, NeighborQuery, Ping, Probe, Reply, ReplyKind, Syn, anonymous
+from pyovn.diagnostics.tools.probe.rate_limits import RateLimits
 from pyovn.diagnostics.tools.probe.sender_check import sender_fault
 from pyovn.diagnostics.tools.probe.session import SHORT_WAITS_S, Exchange, Session, Trial, from_vm
 from pyovn.packet.address import format_mac
@@ -57,6 +58,8 @@ class Sender:
         self._vm = vm
         self._predicted = predicted
         self._size = size
+        self._largest_size = 0
+        """The size of the largest probe so far; 0 while all were small."""
         self._devices = {device_of(vm), *path.all_devices}
         self._locator = Locator(session, path, vm, should_pass=predicted.reached)
         self._probe = path.plan.probe
@@ -86,7 +89,9 @@ class Sender:
             if resolving.reply is None:
                 return outcome
         self._probe = dataclasses.replace(self._probe, target=replace(self._probe.target, mac=resolving.reply.mac))
+        limits = RateLimits(self._session.host, self._plan)
         outcome = self._to_target()
+        outcome = limits.explain(outcome, self._largest_size)
         self._session.steps.append(
             f"these packets had the addresses of {self._predicted.source}, whose guest receives any replies"
         )
@@ -106,6 +111,7 @@ class Sender:
 
     def _trial(self, size: int) -> Trial:
         """A probe with a new source port."""
+        self._largest_size = max(self._largest_size, size)
         router_names = set()
         for step in self._plan.steps:
             if step.datapath.is_router:
