@@ -5,12 +5,12 @@ import sys
 import pytest
 
 from pyovn.lab import load
-from pyovn.lab.topology_formats import TopologyFileError
 from pyovn.openflow.actions.registry import MAX_NESTING, decode_actions, encode_actions
 from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.message import OF15
 from pyovn.openflow.text.action_text import format_actions, parse_actions
 from pyovn.programs import pyovn
+from pyovn.topology.formats import TopologyFileError
 from tests.runtime.processes import Place
 
 

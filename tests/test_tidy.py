@@ -34,7 +34,7 @@ LAYERS = (
     ("diagnostics.tools.policy", "diagnostics.tools.probe"),
     ("diagnostics.tools.repair",), ("diagnostics.tools.across_zones",), ("diagnostics.tools.problems",),
     ("diagnostics.tools.map", "diagnostics.tools.observe", "diagnostics.tools.doctor", "diagnostics.tools.history"),
-    ("cli", "diagnostics.tools.monitoring"), ("commands",), ("daemons", "cli.containers"),
+    ("cli", "diagnostics.tools.monitoring"), ("topology",), ("commands",), ("daemons", "cli.containers"),
     ("lab", "vswitch.host"), ("command_io",), ("services",), ("programs",), ("manual", "pytest_plugin"),
 )  # fmt: skip
 """The import layers, lowest first. A package may import itself and the packages of earlier rows, but no other package

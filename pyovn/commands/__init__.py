@@ -55,6 +55,10 @@ COMMANDS = {
     "observe": Command(_HOST, _PORTABLE, "print the drops, with the row that caused each, and the new connections"),
     "traffic": Command(_HOST, _PORTABLE, "print the traffic of each port, floating IP, load balancer and ACL"),
     "metrics": Command(_HOST, _REAL, "print or serve this machine's Prometheus metrics"),
+    "apply": Command(
+        _CHANGE, _PORTABLE, "make the northbound database agree with a topology file, or show what differs"
+    ),
+    "export": Command(_CHANGE, _PORTABLE, "print a topology file for a network that was built by hand"),
     "undo": Command(_CHANGE, _PORTABLE, "list the latest northbound transactions, and revert some of them"),
     "drain": Command(_CHANGE, _PORTABLE, "move this gateway's routers to its standbys, for maintenance"),
     "undrain": Command(_CHANGE, _PORTABLE, "take this gateway back into service"),

@@ -169,5 +169,12 @@ class Host:
         """Whether the standard error is a terminal."""
         return False
 
+    def can_ask(self) -> bool:
+        """Whether a user at a terminal could answer `confirm`."""
+        return False
+
+    def confirm(self, question: str) -> bool:
+        raise _no_access("a terminal")
+
     def progress(self, text: str) -> None:
         """Show the state of a long task on a terminal. The empty text erases it."""

@@ -15,8 +15,8 @@ command lines only, and `compute.py` stops and migrates VMs. So topology files, 
 so `saved/` and `cloud_copy/` can start a lab from databases. Read `network.py`, then `node.py`.
 """
 
+from pyovn.core.mistake import Failed, Mistake
 from pyovn.lab.lab_file import load, save
-from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.vm import Vm
 

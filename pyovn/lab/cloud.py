@@ -13,24 +13,22 @@ import shlex
 from abc import abstractmethod
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from itertools import combinations, count
+from itertools import count
 
+from pyovn.core.arguments import text_of, wrong_type
 from pyovn.core.listing import some_of
+from pyovn.core.mistake import Failed, Mistake, Refused
 from pyovn.diagnostics.model.clouds.known import label
-from pyovn.lab.addressing import Subnet, mac_for, parse_address, parse_interface, parse_mac, parse_subnet
-from pyovn.lab.arguments import text_of, wrong_type
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.guest.routing import EVERYWHERE
 from pyovn.lab.link import describe
-from pyovn.lab.mistake import Failed, Mistake, Refused
-from pyovn.lab.names import OUTSIDE, SHORT_NAME, check_name, device_name
+from pyovn.lab.names import SHORT_NAME, check_name, device_name
 from pyovn.lab.registry import Registry
 from pyovn.lab.site import LabSite, locked
 from pyovn.lab.switches import (
     LabSwitch,
     addresses_of,
-    conflict,
     owners_of_port,
     prefix_lengths_of,
     rows_of,
@@ -42,9 +40,18 @@ from pyovn.lab.vm_command import parse_vm_command
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
+from pyovn.topology.addressing import (
+    Subnet,
+    check_apart,
+    mac_for,
+    parse_address,
+    parse_interface,
+    parse_mac,
+    parse_subnet,
+)
+from pyovn.topology.names import MAX_LISTED, OUTSIDE
+from pyovn.topology.script import create_dhcp, dhcp_subnet
 
-MAX_LISTED = 20
-"""The number of names that an error message offers."""
 VM_PORT_TYPES = ("", "localport")
 
 
@@ -81,8 +88,6 @@ class Cloud(LabSite):
         super().__init__()
         self.registry = Registry(self.northbound)
         self.vms: dict[str, Vm] = {}
-        self.reserved: dict[str, dict[Address, str]] = {}
-        """For each switch, the addresses that are kept for VMs which do not exist yet, each with the VM's name."""
         self._physical_routers: dict[str, Address] = {}
 
     @abstractmethod
@@ -281,7 +286,7 @@ class Cloud(LabSite):
             reasons.append(answer["sentence"] if answer["certain"] else f"unknown: {answer['sentence']}")
         return "; ".join(reasons)
 
-    def _check_new_name(self, name: str, table: type[Table], remedy: str = "choose another name") -> None:
+    def check_new_name(self, name: str, table: type[Table], remedy: str = "choose another name") -> None:
         """Raise `Mistake` unless a new switch, router or port of the lab can have this name.
 
         The lab's own things share one set of names. Another program's row conflicts only within its table, as in OVN.
@@ -314,27 +319,22 @@ class Cloud(LabSite):
 
         Routers and VMs get addresses from its subnets. With `dhcp`, VMs obtain their IPv4 addresses by DHCP.
         """
-        self._check_new_name(name, nb.LogicalSwitch)
-        switch = LabSwitch(self.northbound, name, planned=tuple(map(parse_subnet, subnets)))
+        self.check_new_name(name, nb.LogicalSwitch)
+        planned = tuple(map(parse_subnet, subnets))
+        options = ""
         if dhcp:
-            switch.dhcp = self._offer_dhcp(switch)
-        self._add_switch(switch)
+            subnet = dhcp_subnet(name, planned)
+            options = self.nbctl(*create_dhcp(subnet, subnet[1]))
+        self.nbctl("ls-add", name)
+        switch = self.note_switch(name, planned)
+        switch.dhcp = options
         return switch
 
-    def _add_switch(self, switch: LabSwitch, *further_commands: str) -> None:
-        """Create the row of a planned switch."""
-        self.nbctl("ls-add", switch.name, *further_commands)
-        switch.uuid = self.find_switch(switch.name).uuid
+    def note_switch(self, name: str, subnets: tuple[Subnet, ...]) -> LabSwitch:
+        """Remember that the lab has just created a switch for these subnets."""
+        switch = LabSwitch(self.northbound, name, self.find_switch(name).uuid, subnets)
         self.registry.own_switches[switch.uuid] = switch
-
-    def _offer_dhcp(self, switch: LabSwitch) -> str:
-        subnet = next((subnet for subnet in switch.subnets if subnet.version == 4 and subnet.num_addresses > 2), None)
-        if subnet is None:
-            raise Mistake(f"switch {switch.name}: DHCP needs an IPv4 subnet; add one such as 10.0.0.0/24")
-        options = {"server_id": subnet[1], "server_mac": mac_for([subnet[1]]), "router": subnet[1], "lease_time": 3600}
-        return self.nbctl(
-            "create", "DHCP_Options", f"cidr={subnet}", *(f'options:{key}="{value}"' for key, value in options.items())
-        )
+        return switch
 
     def acl(
         self, switch: LabSwitch | str, match: str, action: str, *, priority: int = 1000, direction: str = "to-lport"
@@ -352,13 +352,6 @@ class Cloud(LabSite):
         own = (each for vm in backends for each in vm.addresses if each.version == version)
         vip, *ends = (f"[{each}]:{port}" if version == 6 else f"{each}:{port}" for each in (address, *own))
         self.nbctl("lb-add", f"{name}-{vip}", vip, ",".join(ends), "--", "ls-lb-add", name, f"{name}-{vip}")
-
-    def reserve(self, switch: LabSwitch, name: str, address: Address) -> None:
-        """Keep an address for a VM that is added later."""
-        switch.with_length([address])
-        owner = self.reserved.setdefault(switch.name, {}).setdefault(address, name)
-        if owner != name:
-            raise conflict(address, owner, name)
 
     @locked
     def vm(
@@ -386,15 +379,11 @@ class Cloud(LabSite):
         if not switch:
             raise Mistake(f"VM {name} needs a switch, or an existing port")
         logical_switch = self.find_switch(switch)
-        self._check_new_name(name, nb.LogicalSwitchPort, f"choose another name, or start the VM on it with port={name}")
-        host = self._choose_host(host, logical_switch)
-        if name in self.vms and self.vms[name].host == host:
-            raise Refused(f"{name} exists already on {host}; choose another name")
+        host = self.host_for_new_vm(name, logical_switch, host)
         # A VM keeps its addresses when its port is deleted.
         in_use = [each for vm in self.vms.values() if vm.switch == logical_switch for each in vm.addresses]
-        reserved = [*self.reserved.get(logical_switch.name, {}), *in_use]
-        addresses = (parse_address(address),) if address else logical_switch.free_addresses(reserved)
-        interfaces = logical_switch.with_length(addresses)
+        addresses = (parse_address(address),) if address else logical_switch.free_addresses(in_use)
+        logical_switch.with_length(addresses)
         mac = parse_mac(mac) if mac else mac_for(addresses, len(self.vms))
         logical_switch.check_free(name, *addresses, mac)
 
@@ -404,11 +393,26 @@ class Cloud(LabSite):
         if dhcp:
             commands += ["--", "lsp-set-dhcpv4-options", name, dhcp]
         self.nbctl(*commands)
-        vm = Vm(
-            self, name, host, logical_switch, mac, addresses, port=name, device=device_name(name), uses_dhcp=bool(dhcp)
-        )
+        return self.boot_on_own_port(name, logical_switch, host, image=image)
+
+    @locked
+    def host_for_new_vm(self, name: str, switch: LabSwitch, host: str) -> str:
+        """Check the name of a VM that will get a new port, and choose its host. `host` is the user's choice, if any."""
+        self.check_new_name(name, nb.LogicalSwitchPort, f"choose another name, or start the VM on it with port={name}")
+        host = self._choose_host(host, switch)
+        if name in self.vms and self.vms[name].host == host:
+            raise Refused(f"{name} exists already on {host}; choose another name")
+        return host
+
+    @locked
+    def boot_on_own_port(self, name: str, switch: LabSwitch, host: str, *, image: str) -> Vm:
+        """Start a VM on the port that the lab has just created for it."""
+        port = self.find_port(name)
+        mac, addresses = addresses_of(port)
+        uses_dhcp = port.dhcpv4_options is not None
+        vm = Vm(self, name, host, switch, mac, addresses, port=name, device=device_name(name), uses_dhcp=uses_dhcp)
         vm.owns_port = True
-        return self._boot(vm, interfaces, image)
+        return self._boot(vm, switch.with_length(addresses), image)
 
     def run_vm_command(self, words: Sequence[str]) -> Vm:
         """Carry out the command `vm WORD…`."""
@@ -600,6 +604,9 @@ class Cloud(LabSite):
 
     def gateway_in(self, switch: LabSwitch, subnet: Subnet) -> Address | None:
         """The default gateway for the VMs in a subnet of a switch."""
+        for gateway in switch.planned_gateways:
+            if gateway in subnet and (switch.physical_network or gateway in switch.owners):
+                return gateway
         return switch.gateway_in(subnet)
 
     @locked
@@ -609,18 +616,14 @@ class Cloud(LabSite):
         With an `outside` address, such as 172.16.0.10/24, the router also connects to the physical network `outside`
         through the host `gateway`, with SNAT. An external machine there has the network's first address.
         """
-        self._check_new_name(name, nb.LogicalRouter)
+        self.check_new_name(name, nb.LogicalRouter)
         connected = [self.find_switch(switch) for switch in switches]
         beyond = [self._outside(name, outside)] if outside else []
         self.check_host(gateway or self.hosts()[0])
         for switch in connected:
             if not switch.subnets:
                 raise Mistake(f"switch {switch.name} has no subnet, so router {name} has no address there; give it one")
-        for one, other in combinations([*connected, *beyond], 2):
-            if any(a.version == b.version and (a[0] in b or b[0] in a) for a in one.subnets for b in other.subnets):
-                raise Mistake(
-                    f"router {name} cannot tell {one.name} from {other.name}, whose subnets overlap; change one of them"
-                )
+        check_apart(name, [(switch.name, switch.subnets) for switch in (*connected, *beyond)])
         self.nbctl("lr-add", name)
         self.registry.own_routers.add(name)
         for switch in connected:
@@ -659,9 +662,13 @@ class Cloud(LabSite):
             port,
         )
         if is_first:
-            for vm in self.vms.values():
-                if vm.switch == switch and vm.is_routed_by_lab and vm.is_running:
-                    self._route(vm)
+            self.route_vms_of(switch)
+
+    def route_vms_of(self, switch: LabSwitch) -> None:
+        """Give the VMs of a switch their default routes, once it has a router."""
+        for vm in self.vms.values():
+            if vm.switch == switch and vm.is_routed_by_lab and vm.is_running:
+                self._route(vm)
 
     def _outside(self, router: str, address: str) -> LabSwitch:
         """The logical switch for the physical network `outside`: the existing one, or a new `LabSwitch` that is not in
@@ -684,7 +691,8 @@ class Cloud(LabSite):
         if not physical.uuid:
             if OUTSIDE not in self.shells():
                 self.connect_outside(physical.with_length(physical.numbered(1))[0])
-            self._add_switch(physical, "--", "lsp-add-localnet-port", OUTSIDE, f"{OUTSIDE}-wire", OUTSIDE)
+            self.nbctl("ls-add", OUTSIDE, "--", "lsp-add-localnet-port", OUTSIDE, f"{OUTSIDE}-wire", OUTSIDE)
+            physical = self.note_switch(OUTSIDE, physical.planned)
         self._connect(router, physical, (own,))
         self.nbctl("lrp-set-gateway-chassis", f"{router}-{OUTSIDE}", gateway)
         self.nbctl("lr-route-add", router, str(EVERYWHERE[own.version]), str(physical.numbered(1)[0]))
@@ -697,11 +705,12 @@ class Cloud(LabSite):
         """
         self._add_physical_network(OUTSIDE, (), address)
 
-    def physical_network(self, name: str, *hosts: str, router: str = "") -> None:
+    def physical_network(self, name: str, *hosts: str, router: str = "", machine: bool = False) -> None:
         """Add a physical network, to which a `localnet` port can refer by this name.
 
         The hosts, by default all, get a NIC on it and a bridge that they map to the name. With a `router` address such
-        as 172.24.4.1/24, a machine that has the network's name and this address is connected too.
+        as 172.24.4.1/24, a machine that has the network's name and this address is connected too. With
+        `machine`, it is connected even without an address.
         """
         if not SHORT_NAME.fullmatch(text_of(name, "a name")):
             raise Mistake(f'"{name}" cannot be a name here; use up to 13 letters, digits, "-" and "_"')
@@ -711,11 +720,20 @@ class Cloud(LabSite):
             address, _ = parse_interface(router)
             if outside := self.switches.get(OUTSIDE):
                 outside.check_free(name, address)
-        self._add_physical_network(name, hosts, router)
+        self._add_physical_network(name, hosts, router, has_machine=machine or bool(router))
 
-    def _add_physical_network(self, name: str, hosts: Sequence[str], router: str) -> None:
+    def add_physical_router(self, network: str, addresses: Sequence[str], vlan: int) -> None:
+        """Give the machine of a physical network these addresses with prefix lengths, in a VLAN unless that is 0."""
+        device = f"eth0.{vlan}" if vlan else "eth0"
+        if vlan:
+            self.must(network, f"ip link add link eth0 name {device} type vlan id {vlan} && ip link set {device} up")
+        for address in addresses:
+            self._physical_routers.setdefault(network, parse_address(address.partition("/")[0]))
+            self.must(network, f"ip addr add {address} dev {device}{' nodad' if ':' in address else ''}")
+
+    def _add_physical_network(self, name: str, hosts: Sequence[str], router: str, *, has_machine: bool = True) -> None:
         mappings = {host: self.bridge_mappings(host) for host in hosts or self.addresses}
-        if any(name in mapped for mapped in mappings.values()) or (router and name in (*self.vms, *self.shells())):
+        if any(name in mapped for mapped in mappings.values()) or (has_machine and self.has(name)):
             raise Mistake(f"{name} exists already; choose another name")
         numbers = {
             host: next(number for number in count(1) if _provider_bridge(number) not in mapped.values())
@@ -725,6 +743,7 @@ class Cloud(LabSite):
         if router:
             parse_subnet(router, strict=False)
             self._physical_routers[name] = parse_address(router.partition("/")[0])
+        if has_machine:
             self.machine(name)
             ends.insert(0, (name, "eth0"))
         self.lan(name, *ends)

@@ -14,11 +14,11 @@ from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
 
+from pyovn.core.arguments import text_of
 from pyovn.core.listing import some_of
-from pyovn.lab.arguments import text_of
+from pyovn.core.mistake import Mistake, Refused
 from pyovn.lab.cloud import Cloud
 from pyovn.lab.link import describe
-from pyovn.lab.mistake import Mistake, Refused
 from pyovn.lab.site import locked
 from pyovn.lab.switches import rows_of, rows_with
 from pyovn.lab.vm import Vm

@@ -7,47 +7,23 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping, Sequence
-from functools import cache
 from io import StringIO
-from typing import Any
 
 from pyovn.cli import nbctl
 from pyovn.cli.ctl import session
+from pyovn.core.mistake import Failed
 from pyovn.lab.compute import Compute
 from pyovn.lab.files import FileError
 from pyovn.lab.link import Link, change
-from pyovn.lab.mistake import Failed
 from pyovn.lab.underlay import UPLINK
 from pyovn.lab.unix.shell import Outcome
 from pyovn.lab.vm import Vm
 from pyovn.lab.vm_command import parse_vm_command
 from pyovn.lab.world import World, uuid_source
 from pyovn.ovsdb.engine.database import Database
-from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.schemas import nb
-
-
-class _Client:
-    """A `Client` of a database in this process."""
-
-    def __init__(self, database: Database) -> None:
-        self._database = database
-
-    def call(self, method: str, params: list[Any], /) -> Any:
-        if method == "get_schema":
-            return _schema_json()
-        return transact_json(self._database, params[1:])
-
-    def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
-        return []
-
-    def close(self) -> None: ...
-
-
-@cache
-def _schema_json() -> Any:
-    return schema_of(nb).to_json()
+from pyovn.topology.wanted import LocalClient
 
 
 class DryRun(Compute):
@@ -69,7 +45,7 @@ class DryRun(Compute):
         out = StringIO()
         err = StringIO()
         if session.run(
-            nbctl.PROGRAM, list(words), {}, out=out, err=err, connect=lambda target: _Client(self._northbound)
+            nbctl.PROGRAM, list(words), {}, out=out, err=err, connect=lambda target: LocalClient(self._northbound)
         ):
             raise Failed(err.getvalue())
         return out.getvalue().strip()

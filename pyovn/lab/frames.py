@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv6Address
 from typing import Self
 
+from pyovn.core.mistake import Mistake
 from pyovn.lab.capture import Capture, Seen
 from pyovn.lab.guest import packets
 from pyovn.lab.guest.device import Device
-from pyovn.lab.mistake import Mistake
 from pyovn.lab.unix.net.tcpdump_text import Printer
 from pyovn.logical.annotate import annotate
 from pyovn.logical.evaluate import evaluate

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from hashlib import blake2b
 
-from pyovn.lab.mistake import Mistake
+from pyovn.core.mistake import Mistake
 from pyovn.lab.world import World
 
 QUEUE_BYTES = 1_500_000

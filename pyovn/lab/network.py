@@ -8,7 +8,8 @@ from math import isfinite
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
-from pyovn.lab.arguments import seconds_of
+from pyovn.core.arguments import seconds_of
+from pyovn.core.mistake import Mistake, Refused
 from pyovn.lab.catching_up import CatchingUp, obstacle_of
 from pyovn.lab.central import Central
 from pyovn.lab.compute import Compute
@@ -18,7 +19,6 @@ from pyovn.lab.guest.routing import FROM_LAB
 from pyovn.lab.lan import Lan
 from pyovn.lab.link import Link, change
 from pyovn.lab.machine import Machine
-from pyovn.lab.mistake import Mistake, Refused
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.programs import ovn_tools
 from pyovn.lab.site import locked

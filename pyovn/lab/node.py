@@ -13,6 +13,7 @@ from typing import Any
 
 from pyovn.cli.client import Target, Unreachable
 from pyovn.controller.controller import Controller
+from pyovn.core.mistake import Mistake
 from pyovn.core.remote import Remote, RemoteError, parse_remote
 from pyovn.core.transport import StreamUser
 from pyovn.lab.central import Central
@@ -27,7 +28,6 @@ from pyovn.lab.disk import Disk
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.resolver import hosts
 from pyovn.lab.machine import Machine
-from pyovn.lab.mistake import Mistake
 from pyovn.lab.underlay import JUMBO, UPLINK, Underlay
 from pyovn.lab.world import uuid_source
 from pyovn.ovsdb.engine.database import Database

@@ -9,8 +9,8 @@ from collections.abc import Iterator, Sequence
 from itertools import permutations
 
 from pyovn.core.listing import some_of
+from pyovn.core.mistake import Mistake
 from pyovn.lab.cloud import Cloud
-from pyovn.lab.mistake import Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.unix.shell import Outcome
 from pyovn.lab.vm import Pinged, Vm

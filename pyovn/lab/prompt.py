@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pyovn.core.listing import some_of
+from pyovn.core.mistake import Failed, Mistake
 from pyovn.lab import vm_command
 from pyovn.lab.cloud import Cloud, listed
 from pyovn.lab.compute import Compute
@@ -20,15 +21,15 @@ from pyovn.lab.files import FileError
 from pyovn.lab.lab_file import SUFFIX as SAVED_SUFFIX
 from pyovn.lab.lab_file import saved
 from pyovn.lab.link import describe
-from pyovn.lab.mistake import Failed, Mistake
-from pyovn.lab.names import OUTSIDE
 from pyovn.lab.network import Network
 from pyovn.lab.ping_all import ping_table
 from pyovn.lab.prompt_words import changes, completions, is_ovn_program, may_change_northbound, with_addresses
-from pyovn.lab.topology_file import SUFFIXES, Topology
-from pyovn.lab.topology_formats import written
+from pyovn.lab.topology_file import SUFFIXES
 from pyovn.lab.unix.shell import NO_SUCH_PROGRAM, Outcome
 from pyovn.lab.vm import Vm
+from pyovn.topology.file import Topology
+from pyovn.topology.formats import written
+from pyovn.topology.names import OUTSIDE
 
 STARTING_S = 1.0
 """The seconds that the prompt waits for a real iperf3 server or tcpdump to start."""

@@ -10,8 +10,8 @@ from functools import wraps
 from threading import RLock
 from typing import Concatenate, ParamSpec, TypeVar
 
+from pyovn.core.mistake import Failed
 from pyovn.lab.link import Link
-from pyovn.lab.mistake import Failed
 from pyovn.lab.underlay import UPLINK
 from pyovn.lab.unix.shell import Outcome
 

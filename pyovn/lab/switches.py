@@ -13,12 +13,11 @@ from functools import lru_cache
 from ipaddress import ip_address, ip_interface, ip_network
 from typing import TypeVar, cast
 
-from pyovn.lab.addressing import Subnet
 from pyovn.lab.guest.packets import Address
-from pyovn.lab.mistake import Mistake, Refused
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
+from pyovn.topology.addressing import Subnet, conflict, numbered, subnet_for_port
 
 T = TypeVar("T", bound=Table)
 
@@ -151,6 +150,8 @@ class LabSwitch:
         self._northbound = northbound
         self.planned = planned
         """The subnets that the lab has built it with."""
+        self.planned_gateways: tuple[Address, ...] = ()
+        """The addresses that a topology file gives to the VMs' default router."""
         self.dhcp = ""
         """The UUID of the DHCP options for new ports, if the lab has built the switch with DHCP."""
         self._facts = _Facts()
@@ -223,10 +224,7 @@ class LabSwitch:
 
     def numbered(self, number: int) -> tuple[Address, ...]:
         """The address with this number in each subnet."""
-        for subnet in self.subnets:
-            if subnet.num_addresses <= number + 1:
-                raise Mistake(f"switch {self.name}: {subnet} has no address left; choose a larger subnet")
-        return tuple(subnet[number] for subnet in self.subnets)
+        return numbered(self.name, self.subnets, number)
 
     def covers(self, text: str) -> bool:
         """Whether `text` is an address in one of the switch's subnets."""
@@ -257,21 +255,4 @@ class LabSwitch:
 
         Raises `Mistake` if the port cannot have one of them.
         """
-        return [f"{address}/{self._subnet_for_new(address).prefixlen}" for address in addresses]
-
-    def _subnet_for_new(self, address: Address) -> Subnet:
-        containing = next((subnet for subnet in self.subnets if address in subnet), None)
-        if containing is None:
-            remedy = (
-                f"choose one in {' or '.join(map(str, self.subnets))}" if self.subnets else "give the switch a subnet"
-            )
-            raise Mistake(f"{address} is not in a subnet of switch {self.name}; {remedy}")
-        if address in (containing[0], containing[-1]) and containing.num_addresses > 2:
-            raise Mistake(
-                f"{address} stands for all of {containing}; choose an address from {containing[2]} to {containing[-2]}"
-            )
-        return containing
-
-
-def conflict(address: Address | str, owner: str, other: str) -> Mistake:
-    return Refused(f"{address} is needed by both {owner} and {other}; give one of them another address")
+        return [f"{each}/{subnet_for_port(self.name, self.subnets, each).prefixlen}" for each in addresses]

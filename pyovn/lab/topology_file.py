@@ -1,24 +1,25 @@
-"""Topology files: a network's hosts, switches, routers, VMs and cables. docs/reference/lab.md lists the keys."""
+"""Builds the network of a topology file in the lab: the hosts, VMs and cables around the rows of `pyovn.topology`."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
-from difflib import get_close_matches
+from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any, TypeVar
 
-from msgspec import UNSET, Struct, UnsetType, ValidationError, convert
-
-from pyovn.lab.addressing import parse_address, parse_interface, parse_subnet
+from pyovn.core.mistake import Mistake
 from pyovn.lab.compute import VM_ACTIONS, Compute
 from pyovn.lab.dry_run import DryRun
-from pyovn.lab.mistake import Failed, Mistake
-from pyovn.lab.names import OUTSIDE, SHORT_NAME
+from pyovn.lab.names import SHORT_NAME
 from pyovn.lab.network import Network
 from pyovn.lab.page.encoding import decode
-from pyovn.lab.topology_formats import KeyLines, TopologyFileError, parse
+from pyovn.schemas import nb
+from pyovn.topology.addressing import parse_interface
+from pyovn.topology.file import Topology, each_of, read_topology
+from pyovn.topology.formats import at
+from pyovn.topology.layout import Layout, Router, Switch
+from pyovn.topology.names import OUTSIDE
+from pyovn.topology.script import Script, dhcp_options
+from pyovn.topology.steps import Step
 
 SUFFIXES = (".toml", ".yaml", ".yml")
 IMAGE = re.compile(r"(?:\w[\w./:@-]*)?", re.ASCII)
@@ -43,80 +44,7 @@ outside = "172.16.0.10/24"
 """
 """The default topology, used when no file is given."""
 
-
-class SwitchPart(Struct, forbid_unknown_fields=True):
-    """A table `[switch.NAME]`."""
-
-    subnet: str | list[str] = []
-    vms: list[str] = []
-    dhcp: bool = False
-
-
-class RouterPart(Struct, forbid_unknown_fields=True):
-    """A table `[router.NAME]`."""
-
-    switches: list[str] = []
-    outside: str = ""
-    gateway: str = ""
-
-
-class VmPart(Struct, forbid_unknown_fields=True):
-    """A table `[vm.NAME]`."""
-
-    switch: str = ""
-    host: str = ""
-    address: str = ""
-    mac: str = ""
-    image: str = ""
-
-
-class PhysicalPart(Struct, forbid_unknown_fields=True):
-    """A table `[physical.NAME]`."""
-
-    hosts: list[str] | UnsetType = UNSET
-    router: str = ""
-
-
-class HostPart(Struct, forbid_unknown_fields=True):
-    """A table `[host.NAME]`."""
-
-    external_ids: dict[str, str | int | bool] = {}
-
-
-class Topology(Struct):
-    """A validated topology file. `content` is the raw parsed data, from which `save` writes it again."""
-
-    content: dict[str, Any]
-    lines: KeyLines
-    hosts: list[str]
-    switches: dict[str, SwitchPart]
-    routers: dict[str, RouterPart]
-    vms: dict[str, VmPart]
-    cables: dict[str, str]
-    commands: list[str]
-    physical_networks: dict[str, PhysicalPart] = {}
-    host_parts: dict[str, HostPart] = {}
-
-
 Progress = Callable[[str], None]
-Part = TypeVar("Part", SwitchPart, RouterPart, VmPart, PhysicalPart, HostPart)
-WORDS = {
-    "`": "",
-    "str": "text",
-    "int": "a number",
-    "bool": "true or false",
-    "array": "a list",
-    "object": "a table",
-    " | ": " or ",
-}
-"""Replacements that turn msgspec's type names into plain words in error messages."""
-KINDS: dict[str, type[Struct]] = {
-    "switch": SwitchPart,
-    "router": RouterPart,
-    "vm": VmPart,
-    "physical": PhysicalPart,
-    "host": HostPart,
-}
 
 
 def load(topology: str | Path) -> Network:
@@ -141,43 +69,16 @@ def read(text: str) -> Topology:
 
     Raises `TopologyFileError` with the line number and a remedy.
     """
-    content, lines = parse(text)
-    _check_keys(
-        lines, (), _typed(lines, ("the file",), content, dict[str, Any]), ["hosts", "commands", "cable", *KINDS]
-    )
-    topology = Topology(
-        content,
-        lines,
-        _hosts(lines, content.get("hosts", 2)),
-        _parts(lines, content, "switch", SwitchPart),
-        _parts(lines, content, "router", RouterPart),
-        _parts(lines, content, "vm", VmPart),
-        _typed(lines, ("cable",), content.get("cable", {}), dict[str, str]),
-        _typed(lines, ("commands",), content.get("commands", []), list[str]),
-        _parts(lines, content, "physical", PhysicalPart),
-        _parts(lines, content, "host", HostPart),
-    )
+    topology = read_topology(text)
+    _check_hosts(topology)
     _check_size(topology)
     build(topology, DryRun())
     return topology
 
 
-def _check_size(topology: Topology) -> None:
-    with _at(topology.lines, "physical"):
-        if len(topology.physical_networks) > MAX_PHYSICAL_NETWORKS:
-            raise Mistake(f"a network has at most {MAX_PHYSICAL_NETWORKS} physical networks")
-    vms = {*topology.vms, *(name for switch in topology.switches.values() for name in switch.vms)}
-    for what, count in (("switches", len(topology.switches)), ("routers", len(topology.routers)), ("VMs", len(vms))):
-        with _at(topology.lines, "router" if what == "routers" else "switch"):
-            if count > MAX_PARTS:
-                raise Mistake(f"a network has at most {MAX_PARTS:,} {what}, not {count:,}")
-
-
-def _hosts(lines: KeyLines, value: Any) -> list[str]:
-    names: int | list[str] = _typed(lines, ("hosts",), value, int | list[str])
-    if isinstance(names, int):
-        names = [f"node{number}" for number in range(1, min(names, MAX_HOSTS + 1) + 1)]
-    with _at(lines, "hosts"):
+def _check_hosts(topology: Topology) -> None:
+    names = topology.hosts
+    with at(topology.lines, "hosts"):
         if not 1 <= len(names) <= MAX_HOSTS:
             raise Mistake(f"a network has 1 to {MAX_HOSTS} hosts")
         for name in names:
@@ -185,78 +86,41 @@ def _hosts(lines: KeyLines, value: Any) -> list[str]:
                 raise Mistake(
                     f'"{name}" cannot be a name here; each host needs its own, of up to 13 letters, digits, "-" and "_"'
                 )
-    return names
 
 
-def _parts(lines: KeyLines, content: dict[str, Any], kind: str, form: type[Part]) -> dict[str, Part]:
-    if kind == "host" and not isinstance(content.get(kind, {}), dict):
-        with _at(lines, kind):
-            raise Mistake('"host" needs tables such as [host.node1]; did you mean hosts?')
-    tables = _typed(lines, (kind,), content.get(kind, {}), dict[str, dict[str, Any]])
-    for name, values in tables.items():
-        _check_keys(lines, (kind, name), values, form.__struct_fields__)
-        for key, value in values.items():
-            _typed(lines, (kind, name, key), {key: value}, form)
-    return {name: convert(values, form) for name, values in tables.items()}
-
-
-def _check_keys(lines: KeyLines, path: tuple[str, ...], values: dict[str, Any], known: Sequence[str]) -> None:
-    for key in values:
-        if key not in known:
-            near = get_close_matches(key, known, 1)
-            with _at(lines, *path, key):
-                raise Mistake(
-                    f'"{key}" is not known here; '
-                    + (f"did you mean {near[0]}?" if near else f"there are {', '.join(known)}")
-                )
-
-
-def _typed(lines: KeyLines, path: tuple[str, ...], value: Any, form: Any) -> Any:
-    """Convert a value to the type `form`, or raise `TopologyFileError` with its line."""
-    try:
-        return convert(value, form)
-    except ValidationError as error:
-        with _at(lines, *path):
-            wanted = str(error).partition(" - at ")[0].replace("Expected", "expected")
-            for word, plain in WORDS.items():
-                wanted = wanted.replace(word, plain)
-            raise Mistake(f"{path[-1]}: {wanted}") from None
+def _check_size(topology: Topology) -> None:
+    with at(topology.lines, "physical"):
+        if len(topology.physical_networks) > MAX_PHYSICAL_NETWORKS:
+            raise Mistake(f"a network has at most {MAX_PHYSICAL_NETWORKS} physical networks")
+    vms = {*topology.vms, *(name for switch in topology.switches.values() for name in switch.vms)}
+    for what, count in (("switches", len(topology.switches)), ("routers", len(topology.routers)), ("VMs", len(vms))):
+        with at(topology.lines, "router" if what == "routers" else "switch"):
+            if count > MAX_PARTS:
+                raise Mistake(f"a network has at most {MAX_PARTS:,} {what}, not {count:,}")
 
 
 def build(topology: Topology, cloud: Compute, progress: Progress = lambda text: None) -> None:
     """Create the topology's hosts, switches, VMs and routers, run its commands, and set its cables."""
     lines = topology.lines
-    for number, name in enumerate(topology.hosts, 1):
-        progress(f"host {name} ({number} of {len(topology.hosts)})")
-        cloud.node(name, f"192.168.0.{number}", central=number == 1)
-    progress("tunnels")
-    cloud.overlay()
-    for name, physical in topology.physical_networks.items():
-        with _at(lines, "physical", name, "hosts"):
-            if physical.hosts == []:
-                raise Mistake(f"physical network {name} has no hosts; name some, or leave the key out for all")
-        with _at(lines, "physical", name):
-            cloud.physical_network(name, *(physical.hosts or ()), router=physical.router)
-    for name, host in topology.host_parts.items():
-        with _at(lines, "host", name):
-            cloud.configure_host(name, {key: _setting_text(value) for key, value in host.external_ids.items()})
-    for name, switch in topology.switches.items():
-        with _at(lines, "switch", name, "subnet"):
-            subnets = [
-                str(parse_subnet(text))
-                for text in ([switch.subnet] if isinstance(switch.subnet, str) else switch.subnet)
-            ]
-        with _at(lines, "switch", name):
-            cloud.switch(name, *subnets, dhcp=switch.dhcp)
-    _add_vms(topology, cloud, progress)
-    for name, router in topology.routers.items():
-        progress(f"router {name}")
-        with _at(lines, "router", name):
-            _check_next_hop(topology, name, router)
-            cloud.router(name, *router.switches, outside=router.outside, gateway=router.gateway)
+    # The lab's tunnels have room for the VMs' usual MTU, and its chassis have the names of their hosts.
+    script = Script(Layout(topology), tunnel_mtu=0, real_chassis=False)
+    _add_hosts(topology, cloud, progress)
+    builder = _Builder(script, cloud)
+    for switch in script.layout.switches.values():
+        if not switch.is_implied:
+            builder.add_switch(switch)
+    for number, name in enumerate(script.vms, 1):
+        progress(f"VM {name} ({number} of {len(script.vms)})")
+        builder.add_vm(name)
+    for router in script.layout.routers.values():
+        progress(f"router {router.name}")
+        builder.add_router(router)
+    builder.run(script.services)
     for line in topology.commands:
         name, _, command = line.partition(" ")
-        with _at(lines, "commands"):
+        with at(lines, "commands"):
+            if name == "ovn-nbctl" and not cloud.has(name):
+                name, command = cloud.hosts()[0], line
             if name == "vm" and not cloud.has(name):
                 cloud.run_vm_command(command.split())
                 continue
@@ -269,67 +133,145 @@ def build(topology: Topology, cloud: Compute, progress: Progress = lambda text: 
             cloud.must(name, command)
     cloud.sync()
     for name, settings in topology.cables.items():
-        with _at(lines, "cable", name):
+        with at(lines, "cable", name):
             cloud.cable(name, *settings.split())
 
 
-def _check_next_hop(topology: Topology, name: str, router: RouterPart) -> None:
-    """A router's default route leads to the first address of the network `outside`, where a machine must be."""
-    physical = topology.physical_networks.get(OUTSIDE)
-    if physical is None or not router.outside:
-        return
-    _, subnet = parse_interface(router.outside)
-    next_hop = next(iter(subnet.hosts()))
-    if not physical.router or parse_interface(physical.router)[0] != next_hop:
-        raise Mistake(
-            f'router {name} routes via {next_hop}; give [physical.{OUTSIDE}] router = "{next_hop}/{subnet.prefixlen}"'
-        )
+def _add_hosts(topology: Topology, cloud: Compute, progress: Progress) -> None:
+    lines = topology.lines
+    for number, name in enumerate(topology.hosts, 1):
+        progress(f"host {name} ({number} of {len(topology.hosts)})")
+        cloud.node(name, f"192.168.0.{number}", central=number == 1)
+    progress("tunnels")
+    cloud.overlay()
+    for name, physical in topology.physical_networks.items():
+        with at(lines, "physical", name, "hosts"):
+            if physical.hosts == []:
+                raise Mistake(f"physical network {name} has no hosts; name some, or leave the key out for all")
+        with at(lines, "physical", name):
+            has_switch = any(switch.physical == name for switch in topology.switches.values())
+            cloud.physical_network(name, *(physical.hosts or ()), router=physical.router, machine=has_switch)
+    for name, host in topology.host_parts.items():
+        with at(lines, "host", name):
+            cloud.configure_host(name, {key: _setting_text(value) for key, value in host.external_ids.items()})
 
 
 def _setting_text(value: str | int | bool) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def _add_vms(topology: Topology, cloud: Compute, progress: Progress) -> None:
-    """Add the VMs. Addresses given in the file are reserved before the others are allocated."""
-    lines = topology.lines
-    switches = _switch_of_each_vm(topology)
-    for name, part in topology.vms.items():
-        with _at(lines, "vm", name, "switch"):
-            switch = cloud.find_switch(switches[name])
-        with _at(lines, "vm", name, "address"):
-            if part.address:
-                cloud.reserve(switch, name, parse_address(part.address))
-        with _at(lines, "vm", name, "image"):
-            if not IMAGE.fullmatch(part.image):
-                raise Mistake(f'"{part.image}" is not the name of an image, such as docker.io/library/alpine')
-    for number, (name, on) in enumerate(switches.items(), 1):
-        progress(f"VM {name} ({number} of {len(switches)})")
-        part = topology.vms.get(name, VmPart())
-        with _at(lines, "vm", name) if name in topology.vms else _at(lines, "switch", on, "vms"):
-            cloud.vm(name, on, host=part.host, address=part.address, mac=part.mac, image=part.image)
-    cloud.reserved.clear()
+class _Builder:
+    """Runs the steps of a script, and adds the machines that they need."""
 
+    def __init__(self, script: Script, cloud: Compute) -> None:
+        self._script = script
+        self._topology = script.layout.topology
+        self._lines = self._topology.lines
+        self._cloud = cloud
+        self._uuids: dict[str, str] = {}
+        self._physical_networks = set(self._topology.physical_networks)
 
-def _switch_of_each_vm(topology: Topology) -> dict[str, str]:
-    listed = [(name, on, ("switch", on, "vms")) for on, switch in topology.switches.items() for name in switch.vms]
-    switch_of: dict[str, str] = {}
-    for name, on, path in (*listed, *((name, vm.switch, ("vm", name, "switch")) for name, vm in topology.vms.items())):
-        with _at(topology.lines, *path):
-            if not switch_of.setdefault(name, on):
-                raise Mistake(f'VM {name} is on no switch; add switch = "NAME"')
-            if on not in ("", switch_of[name]):
+    def run(self, steps: Iterable[Step]) -> None:
+        for step in steps:
+            with at(self._lines, *step.key):
+                printed = self._cloud.nbctl(*step.resolved(self._uuids))
+            if step.makes:
+                self._uuids[step.makes] = printed
+
+    def add_switch(self, switch: Switch) -> None:
+        with at(self._lines, *switch.key):
+            if not switch.part.physical or switch.name != OUTSIDE:
+                self._cloud.check_new_name(switch.name, nb.LogicalSwitch)
+            if switch.part.physical:
+                self._add_provider_network(switch)
+            self.run(self._script.switches[switch.name])
+            built = self._cloud.note_switch(switch.name, switch.subnets)
+        built.dhcp = self._uuids.get(dhcp_options(switch.name, 4), "")
+        if switch.part.physical or switch.gateway_port:
+            built.planned_gateways = switch.gateways
+
+    def _has_derived_router(self, switch: Switch) -> bool:
+        """Whether the lab gives the addresses of a provider network's router to the machine on it."""
+        stated = self._topology.physical_networks.get(switch.part.physical)
+        return stated is None or not stated.router
+
+    def _add_provider_network(self, switch: Switch) -> None:
+        network = switch.part.physical
+        if network not in self._physical_networks:
+            self._physical_networks.add(network)
+            self._cloud.physical_network(network, machine=True)
+        if self._has_derived_router(switch):
+            addresses = [f"{each}/{switch.subnet_of(each).prefixlen}" for each in switch.gateways]
+            self._cloud.add_physical_router(network, addresses, switch.part.vlan or 0)
+
+    def add_vm(self, name: str) -> None:
+        cloud = self._cloud
+        vm = self._script.layout.vms[name]
+        with at(self._lines, "vm", name, "image"):
+            if not IMAGE.fullmatch(vm.part.image):
+                raise Mistake(f'"{vm.part.image}" is not the name of an image, such as docker.io/library/alpine')
+        with at(self._lines, *vm.key):
+            switch = cloud.find_switch(vm.switch.name)
+            host = cloud.host_for_new_vm(name, switch, vm.part.host)
+            self.run([self._script.vms[name]])
+            cloud.boot_on_own_port(name, switch, host, image=vm.part.image)
+
+    def add_router(self, router: Router) -> None:
+        cloud = self._cloud
+        outside = router.outside
+        with at(self._lines, "router", router.name):
+            cloud.check_new_name(router.name, nb.LogicalRouter)
+            for host in filter(None, _gateway_hosts(router)):
+                cloud.check_host(host)
+            if outside is not None:
+                self._check_outside(router)
+        steps = self._script.routers[router.name]
+        inner_steps = 1 + len(router.inner_ports)
+        self.run(steps[:inner_steps])
+        if outside is not None and outside.switch.key[:2] == ("router", router.name):
+            self.add_switch(outside.switch)
+        self.run(steps[inner_steps:])
+        cloud.registry.own_routers.add(router.name)
+        with at(self._lines, "router", router.name):
+            for port in router.inner_ports:
+                if port is port.switch.gateway_port:
+                    cloud.route_vms_of(cloud.find_switch(port.switch.name))
+            if outside is not None and not outside.switch.is_implied and self._has_derived_router(outside.switch):
+                self._route_back(router)
+
+    def _check_outside(self, router: Router) -> None:
+        """A router's default route leads to the first address of the network `outside`, where a machine must be."""
+        assert router.outside is not None
+        switch = router.outside.switch
+        physical_networks = self._topology.physical_networks
+        if switch.is_implied and OUTSIDE in physical_networks:
+            next_hop = switch.gateway_in(switch.subnets[0])
+            stated = physical_networks[OUTSIDE].router
+            if not stated or parse_interface(stated)[0] != next_hop:
+                wanted = f"{next_hop}/{switch.subnets[0].prefixlen}"
                 raise Mistake(
-                    f"VM {name} is on switch {switch_of[name]} already; a VM has one port, so choose another name"
+                    f'router {router.name} routes via {next_hop}; give [physical.{OUTSIDE}] router = "{wanted}"'
                 )
-    return switch_of
+        for name, physical in physical_networks.items():
+            if not physical.router or (name != switch.part.physical and not switch.is_implied):
+                continue
+            address, _ = parse_interface(physical.router)
+            if address in router.outside.addresses:
+                raise Mistake(
+                    f"{address} is the address of the external machine; give router {router.name} another one"
+                )
+
+    def _route_back(self, router: Router) -> None:
+        """Give the external machine the routes that a real one needs for the subnets without SNAT."""
+        assert router.outside is not None
+        machine = router.outside.switch.part.physical
+        translated = {step.words[-1] for step in self._script.routers[router.name] if step.key[-1] == "snat"}
+        for subnet in (subnet for port in router.inner_ports for subnet in port.switch.subnets):
+            via = router.outside.address_in(subnet.version)
+            if via is not None and str(subnet) not in translated:
+                self._cloud.must(machine, f"ip route replace {subnet} via {via}")
 
 
-@contextmanager
-def _at(lines: KeyLines, *path: str) -> Iterator[None]:
-    """Turn a `Mistake` or `Failed` in the block into a `TopologyFileError` with the line number of the key `path`."""
-    try:
-        yield
-    except (Mistake, Failed) as error:
-        line = next((lines[path[:length]] for length in range(len(path), 0, -1) if path[:length] in lines), 1)
-        raise TopologyFileError(f"line {line}: {str(error).strip()}") from None
+def _gateway_hosts(router: Router) -> list[str]:
+    stated = router.part.gateway
+    return list(stated) if isinstance(stated, dict) else each_of(stated)

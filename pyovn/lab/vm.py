@@ -9,15 +9,15 @@ from dataclasses import dataclass, field
 from shlex import quote
 from typing import Protocol
 
-from pyovn.lab.addressing import parse_address
+from pyovn.core.mistake import Mistake
 from pyovn.lab.frames import CapturedFrames, composed
 from pyovn.lab.guest.guest import Guest, NoRoute
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.guest.tcp import State
-from pyovn.lab.mistake import Mistake
 from pyovn.lab.switches import LabSwitch
 from pyovn.lab.unix.shell import Outcome
 from pyovn.packet.ethernet import BROADCAST, mac_from_text
+from pyovn.topology.addressing import parse_address
 
 _COUNTED = re.compile(r"(\d+) packets transmitted, (\d+) (?:packets )?received")
 _ICMP_ERROR = re.compile(r"^From (\S+) icmp_seq=\d+ (.*)", re.MULTILINE)

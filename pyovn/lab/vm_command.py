@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from pyovn.lab.mistake import Mistake
+from pyovn.core.mistake import Mistake
 
 USAGE = "NAME SETTING..."
 KEYS = ("port", "switch", "host", "address", "mac")

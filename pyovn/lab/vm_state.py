@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pyovn.core.mistake import Mistake
 from pyovn.lab.guest.guest import Guest
-from pyovn.lab.mistake import Mistake
 from pyovn.lab.node import Node
 from pyovn.lab.vm import Vm
 from pyovn.packet import arp, ethernet

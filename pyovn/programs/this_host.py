@@ -191,6 +191,13 @@ class ThisHost(Host):
     def has_reader(self) -> bool:
         return sys.stderr.isatty()
 
+    def can_ask(self) -> bool:
+        return sys.stdin is not None and sys.stdin.isatty() and sys.stdout.isatty()
+
+    def confirm(self, question: str) -> bool:
+        print(f"{question} [y/N] ", end="", flush=True)
+        return sys.stdin.readline().strip().lower() in ("y", "yes")
+
     def progress(self, text: str) -> None:
         if self.has_reader():
             print(f"\r{printable(text)[:MAX_PROGRESS]}\x1b[K", end="", file=sys.stderr, flush=True)

@@ -4,7 +4,7 @@ import shlex
 
 import pytest
 
-from pyovn.lab.mistake import Failed
+from pyovn.core.mistake import Failed
 from tests.docs import pages
 from tests.integration import readers
 from tests.integration.needs import OVSDB_SERVER, need

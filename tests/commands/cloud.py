@@ -19,6 +19,8 @@ OPERANDS = {
     "outside": "",
     "problems": "",
     "preview": "ls-add added",
+    "apply": "--diff {topology}",
+    "export": "",
     "graph": "",
     "doctor": "",
     "undo": "--file={nb}",
@@ -44,6 +46,7 @@ class Cloud(NamedTuple):
             "archive": self.folder / "files.tgz",
             "server": f"unix:{self.place.folder}/both.sock",
             "policy": self.folder / "policy",
+            "topology": self.folder / "added.toml",
             "home": self.folder,
         }
 
@@ -72,6 +75,7 @@ def served(folder, databases, *options):
     for kind, data in zip(("nb", "sb"), databases):
         names[kind].write_bytes(data)
     names["policy"].write_text("never internet any tcp/23\n")
+    names["topology"].write_text("[switch.added]\n")
     with tarfile.open(names["archive"], "w:gz") as archive:
         archive.add(names["directory"], "files")
     shutil.copytree(names["directory"], cloud.place.folder)

@@ -27,7 +27,7 @@ CASES = [
     (command, place)
     for command in OPERANDS
     for place in PLACES
-    if not (command == "undo" and place != "northbound")  # It needs no southbound database.
+    if not (command in ("undo", "apply", "export") and place != "northbound")  # They need no southbound database.
     and not (command in ("doctor", "metrics", "lab") and place == "variable")  # They use it only on a host.
 ]
 

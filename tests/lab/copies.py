@@ -7,7 +7,7 @@ import random
 import sys
 from io import StringIO
 
-from pyovn.lab.mistake import Mistake
+from pyovn.core.mistake import Mistake
 from pyovn.programs.lab.copy import start_copy
 from pyovn.programs.this_host import ThisHost
 from tests.clouds.answers import refuse

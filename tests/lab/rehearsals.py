@@ -4,9 +4,9 @@ from ipaddress import ip_address
 from itertools import permutations
 from random import Random
 
-from pyovn.lab.addressing import mac_for
 from pyovn.lab.prompt import Prompt
 from pyovn.ovsdb.storage.record import snapshot
+from pyovn.topology.addressing import mac_for
 
 HOSTS = ("h1", "h2", "h3", "h4")
 TOPOLOGY = """

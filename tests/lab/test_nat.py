@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.lab.mistake import Failed
+from pyovn.core.mistake import Failed
 from pyovn.lab.network import Network
 from tests.lab.nat_networks import answers, bridged_network, device, serve
 from tests.lab.provider import provider_network, settle

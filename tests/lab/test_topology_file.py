@@ -7,7 +7,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.lab.topology_file import SMALL, load, read, simulated
-from pyovn.lab.topology_formats import TopologyFileError, parse
+from pyovn.topology.formats import TopologyFileError, parse
 
 OWN = """\
 hosts = ["left", "right"]

@@ -82,6 +82,8 @@ class Trial(NamedTuple):
     outside: str = ""
     outside_text: str = ""
     schema_version: str = ""
+    effects_only: bool = False
+    """Whether the text leaves out the rows and flows, because the caller describes the change itself."""
 
 
 def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str]], list[Change]]) -> tuple[str, str]:
@@ -189,9 +191,11 @@ def _judged(
     if trial.json:
         return as_json(fields_of(effects) | fields_of(PreviewSummary(tuple(rows), tuple(failing)))), refusal
     more = "" if trial.preview == "all" else MORE
-    return as_text(
-        [*_lines(networks, rows, effects, more), *_check_lines(networks, failing), "Nothing was committed."]
-    ), refusal
+    lines = list(_effect_lines(networks, effects, more))
+    if not trial.effects_only:
+        lines += _change_lines(networks, rows, effects, more)
+    lines += (*limit_lines("Not examined", effects.not_examined), *_check_lines(networks, failing))
+    return as_text(lines if trial.effects_only else [*lines, "Nothing was committed."]), refusal
 
 
 def _check_lines(networks: Networks, failing: Sequence[CheckResult]) -> list[str]:
@@ -220,8 +224,7 @@ def _flow(flow: FlowChange) -> str:
     )
 
 
-def _lines(networks: Networks, rows: list[str], effects: Consequences, more: str) -> Iterator[str]:
-    """The report. The effects on traffic come first, and the changed rows and flows after them."""
+def _effect_lines(networks: Networks, effects: Consequences, more: str) -> Iterator[str]:
     yield from _reachability(effects, more)
     if effects.behind:
         receivers = _readable(networks, [each.receiver for each in effects.behind])
@@ -234,11 +237,12 @@ def _lines(networks: Networks, rows: list[str], effects: Consequences, more: str
     if effects.dependencies:
         yield from _section("Requirements outside the databases:", [_needs(networks, effects.dependencies)], more)
 
+
+def _change_lines(networks: Networks, rows: list[str], effects: Consequences, more: str) -> Iterator[str]:
     yield from _section(f"Rows: {len(rows)}", [_readable(networks, rows)], more)
     flows = {kind: [_flow(each) for each in effects.flows if each.change == kind] for kind in SIGNS}
     title = f"Logical flows: {len(flows['gained']):,} gained, {len(flows['lost']):,} lost"
     yield from _section(title, list(flows.values()), more)
-    yield from limit_lines("Not examined", effects.not_examined)
 
 
 def _reachability(effects: Consequences, more: str) -> Iterator[str]:

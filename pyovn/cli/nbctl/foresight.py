@@ -32,16 +32,30 @@ does not make --check start again. The same holds for all columns of NB_Global e
 
 def foresee(db: Rows, options: Options, expected: str) -> Foresight:
     """The changes that the commands run on `db` would make, and whether they may be committed."""
-    # Drop the `wait` guards: they refer to the server's rows, and do not apply to the copy.
-    operations = [operation for operation in db.operations() if operation["op"] != "wait"]
+    operations = db.operations()
     tables = (
         select(db.client, "OVN_Northbound", [(table, []) for table in db.schema.tables])
         if operations or options.json
         else {}
     )
+    text, refusal = try_out(db, tables, operations, options, expected)
+    return Foresight(text, refusal, () if options.preview else unchanged(tables))
+
+
+def try_out(
+    db: Rows,
+    tables: dict[str, list[Any]],
+    operations: list[Any],
+    options: Options,
+    expected: str,
+    *,
+    effects_only: bool = False,
+) -> tuple[str, str]:
+    """Try operations on a copy of these rows. Returns the report, and the reason to refuse the commit."""
     trial = {
         "tables": tables,
-        "operations": operations,
+        # The `wait` guards refer to the server's rows, and do not apply to the copy.
+        "operations": [operation for operation in operations if operation["op"] != "wait"],
         "preview": options.preview,
         "check": options.check,
         "expected": expected,
@@ -51,8 +65,9 @@ def foresee(db: Rows, options: Options, expected: str) -> Foresight:
     }
     if options.outside:
         trial |= {"outside": options.outside, "outside_text": options.outside_text}
-    text, refusal = _by_compiler(db, trial) or _here(db, trial)
-    return Foresight(text, refusal, () if options.preview else _unchanged(tables))
+    if effects_only:
+        trial["effects_only"] = True
+    return _by_compiler(db, trial) or _here(db, trial)
 
 
 def _by_compiler(db: Rows, trial: dict[str, Any]) -> tuple[str, str] | None:
@@ -91,7 +106,7 @@ def _southbound_rows(db: Rows, mac_prefix: str | None, tables: Collection[str]) 
         return []
 
 
-def _unchanged(tables: dict[str, list[Any]]) -> list[Any]:
+def unchanged(tables: dict[str, list[Any]]) -> list[Any]:
     """The `wait` operations that fail if the database no longer has exactly these rows, ignoring the
     `STATUS` columns.
     """

@@ -7,11 +7,11 @@ from types import ModuleType
 from zlib import crc32
 
 from pyovn.catalogue.releases import upgrade_in_copy
+from pyovn.core.mistake import Mistake
 from pyovn.diagnostics.model.database.scratch import scratch
 from pyovn.diagnostics.model.network.outside_model import Outside
 from pyovn.diagnostics.model.outside.defaults import whole_outside
 from pyovn.lab.cloud_copy.network import CENTRAL_ADDRESS, CloudCopy
-from pyovn.lab.mistake import Mistake
 from pyovn.lab.saved.file import FORMAT, VERSION, SavedCopy, SavedLab, SavedMachine
 from pyovn.lab.saved.loading import seed_for, start_saved
 from pyovn.lab.switches import rows_of

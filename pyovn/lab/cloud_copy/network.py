@@ -10,14 +10,14 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from ipaddress import IPv4Address
 
+from pyovn.core.arguments import text_of
+from pyovn.core.mistake import Failed, Mistake
 from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.diagnostics.model.endpoints.directory import directory_of
 from pyovn.diagnostics.model.endpoints.lookup import resolve
 from pyovn.diagnostics.model.network.errors import Unclear
 from pyovn.diagnostics.model.network.outside_model import Outside
 from pyovn.diagnostics.model.network.view import ReadNetwork, bridge_mappings, segment_of
-from pyovn.lab.addressing import Subnet, mac_for
-from pyovn.lab.arguments import text_of
 from pyovn.lab.cloud import binding, interfaces_of, listed
 from pyovn.lab.cloud_copy.disturbing import HOST_TOOLS, may_cut_off_databases, may_disturb
 from pyovn.lab.cloud_copy.guests import entries_of, give_lease, is_first_lease_valid
@@ -27,7 +27,6 @@ from pyovn.lab.cloud_copy.physical import INTERNET_NAME, PhysicalNetworks
 from pyovn.lab.compute import REQUESTED_CHASSIS
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.link import Link
-from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.names import device_name, is_name
 from pyovn.lab.network import Network
 from pyovn.lab.node import Node
@@ -44,6 +43,7 @@ from pyovn.ovsdb.operation import Update, by_uuid
 from pyovn.packet.address_objects import as_address, as_interface
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas.sb_settings import ChassisConfig
+from pyovn.topology.addressing import Subnet, mac_for
 
 CENTRAL_ADDRESS = IPv4Address("198.18.0.1")
 """The central node's address on the underlay. Hosts without an IPv4 tunnel address get the following ones."""

@@ -8,11 +8,12 @@ from pyovn.diagnostics.model.endpoints.lookup import INTERNET
 from pyovn.diagnostics.model.network.outside_model import Interface, Outside, Router
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.lan import Lan
-from pyovn.lab.names import OUTSIDE, is_name
+from pyovn.lab.names import is_name
 from pyovn.lab.network import Network
 from pyovn.lab.switches import USUAL_LENGTH, rows_of
 from pyovn.packet.address_objects import as_address, as_interface
 from pyovn.schemas import sb
+from pyovn.topology.names import OUTSIDE
 
 INTERNET_NAME = INTERNET.key
 """The machine that stands for the internet, and the network between it and the physical routers."""

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from pyovn.core.failure import place_of
-from pyovn.lab.mistake import Failed
+from pyovn.core.mistake import Failed
 from pyovn.lab.page.causes import Causes, first_line
 from pyovn.lab.page.compare import SAME, UUID, Difference, compare, compare_interrupted, is_shortened, matches, steady
 from pyovn.lab.page.inventory import CHASSIS, Inventory

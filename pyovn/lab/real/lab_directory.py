@@ -13,7 +13,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from pyovn.core.lab_files import ENVIRONMENT, HOSTS, LOG, PID_FILE, PROMPT_SOCKET
-from pyovn.lab.mistake import Mistake
+from pyovn.core.mistake import Mistake
 
 OWN_FILES = (ENVIRONMENT, PROMPT_SOCKET, "ovnnb_db.sock", "ovnsb_db.sock", "ovn_ic_nb_db.sock", "ovn_ic_sb_db.sock")
 KEEPER = """

@@ -17,11 +17,11 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from pyovn.core.lab_files import ENVIRONMENT
+from pyovn.core.mistake import Mistake
 from pyovn.core.remote import RemoteError, parse_remote
 from pyovn.lab.daemons.process import LabDaemon
 from pyovn.lab.daemons.streams import LabListener
 from pyovn.lab.databases import Databases
-from pyovn.lab.mistake import Mistake
 from pyovn.lab.node import Node
 from pyovn.lab.real.lab_directory import LabDirectory
 from pyovn.lab.real.lab_listeners import bridge_listener, control_listener, database_listener, snoop_listener

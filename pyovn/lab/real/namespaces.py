@@ -17,7 +17,7 @@ from contextlib import suppress
 from tempfile import TemporaryFile
 from typing import IO
 
-from pyovn.lab.mistake import Failed
+from pyovn.core.mistake import Failed
 from pyovn.lab.unix.shell import Outcome
 
 NEEDED = ("unshare", "nsenter", "ip", "mount")

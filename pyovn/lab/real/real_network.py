@@ -13,11 +13,11 @@ from itertools import count
 from pathlib import Path
 from shlex import quote
 
+from pyovn.core.mistake import Failed, Mistake
 from pyovn.lab.cloud import binding
 from pyovn.lab.compute import Compute
 from pyovn.lab.files import FileError
 from pyovn.lab.link import Link, change, describe
-from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.prompt_words import changes
 from pyovn.lab.real.namespaces import GuestContainer, KernelHost, Launched, check_machine, end_processes_in, run_watched
 from pyovn.lab.real.real_shell import RealShell

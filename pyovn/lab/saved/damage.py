@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from pyovn.lab.mistake import Mistake
+from pyovn.core.mistake import Mistake
 from pyovn.lab.saved.file import SavedDevice, SavedLab, SavedMachine
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.storage.log import decode

@@ -16,8 +16,8 @@ import msgspec
 from msgspec import Meta, Struct
 
 from pyovn.core.file_text import text_of
+from pyovn.core.mistake import Mistake
 from pyovn.diagnostics.model.network.outside_model import Outside
-from pyovn.lab.mistake import Mistake
 from pyovn.lab.world import LATEST_S
 
 FORMAT = "pyovn lab"

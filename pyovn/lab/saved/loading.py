@@ -10,13 +10,13 @@ from zlib import crc32
 
 from msgspec.structs import replace
 
+from pyovn.core.mistake import Mistake
 from pyovn.daemons.process import ProgramError
 from pyovn.lab.databases import PLACES
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.linux_bridge import LinuxBridge
 from pyovn.lab.link import change
 from pyovn.lab.machine import Machine
-from pyovn.lab.mistake import Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.node import Node
 from pyovn.lab.saved.file import SavedDevice, SavedLab, SavedMachine, SavedSwitch, SavedVm

@@ -15,14 +15,15 @@ from collections.abc import Iterator
 from typing import Any
 
 from pyovn.core.listing import some_of
+from pyovn.core.mistake import Failed, Mistake
 from pyovn.lab.cloud import Cloud
-from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.topology_file import read, simulated
 from pyovn.northd.corrections import STATUS_COLUMNS
 from pyovn.ovsdb.data.text import format_text
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.engine.tabledata import TableData
 from pyovn.ovsdb.row import Table
+from pyovn.topology.rows import KEYS_OF_NORTHD
 
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _COMPUTED = {"NB_Global": ("nb_cfg",), "Connection": ("is_connected", "status")}
@@ -47,19 +48,7 @@ def _configured_value(row: Table, column: str) -> Any:
     value = getattr(row, column)
     if not isinstance(value, dict):
         return value
-    return {key: item for key, item in value.items() if key not in _KEYS_OF_NORTHD}
-
-
-_KEYS_OF_NORTHD = (
-    "ovn-last-tunnel-key",
-    "ovn-resting-keys",
-    "ovn-tunnel-key",
-    "mac_prefix",
-    "svc_monitor_mac",
-    "svc_monitor_mac_dst",
-    "max_tunid",
-    "northd_internal_version",
-)
+    return {key: item for key, item in value.items() if key not in KEYS_OF_NORTHD}
 
 
 def configuration_of(northbound: Database) -> Configuration:

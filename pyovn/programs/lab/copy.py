@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.commands.call import Call
+from pyovn.core.mistake import Mistake
 from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.diagnostics.model.database.forks import fork_of
 from pyovn.diagnostics.model.database.scratch import rows_without_flows
 from pyovn.diagnostics.model.database.versions import newer_release_in
 from pyovn.lab.cloud_copy.importing import copy_cloud
 from pyovn.lab.cloud_copy.network import CloudCopy
-from pyovn.lab.mistake import Mistake
 from pyovn.programs.lab.terminal import progress
 
 

@@ -26,9 +26,9 @@ def _is_hand_written_topology(path: str) -> bool:
     """Whether a topology file has comments, a layout or errors that `save` does not write."""
     if not os.path.isfile(path) or not os.path.getsize(path):
         return False
-    from pyovn.lab.mistake import Mistake
+    from pyovn.core.mistake import Mistake
     from pyovn.lab.topology_file import SUFFIXES
-    from pyovn.lab.topology_formats import parse, written
+    from pyovn.topology.formats import parse, written
 
     if not path.lower().endswith(SUFFIXES):
         return False

@@ -11,8 +11,8 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 
 from pyovn.cli.options import Options
+from pyovn.core.mistake import Failed
 from pyovn.lab.dry_run import DryRun
-from pyovn.lab.mistake import Failed
 from pyovn.lab.network import TUTORIALS, Network
 from pyovn.lab.page.encoding import MAX_BYTES, PageError
 from pyovn.lab.page.page import Page, PageSites, read_page

@@ -12,22 +12,23 @@ from typing import TYPE_CHECKING
 
 from pyovn.cli.options import Options
 from pyovn.commands.call import Call
+from pyovn.core.mistake import Failed, Mistake
 from pyovn.core.printable import printable
 from pyovn.lab.compute import Compute
 from pyovn.lab.dry_run import DryRun
 from pyovn.lab.lab_file import has_private_data, read_saved, resume
-from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.page.encoding import PageError, decode
 from pyovn.lab.prompt import Prompt
 from pyovn.lab.real.limits import Exhausted, limited
-from pyovn.lab.topology_file import SMALL, Topology, build, read
-from pyovn.lab.topology_formats import written
+from pyovn.lab.topology_file import SMALL, build, read
 from pyovn.lab.unix.shell import Outcome
 from pyovn.programs.lab.lines import read_lines
 from pyovn.programs.lab.output import write_output
 from pyovn.programs.lab.pages import LIMITS, load
 from pyovn.programs.lab.terminal import agrees, progress, refuse
+from pyovn.topology.file import Topology
+from pyovn.topology.formats import written
 
 if TYPE_CHECKING:
     from pyovn.programs.lab.map import LabMap

@@ -19,21 +19,21 @@ from typing import Any, NoReturn
 from pyovn.cli.options import Options
 from pyovn.command_io.ctl_client import time_of_day
 from pyovn.core.lab_files import ENVIRONMENT, LOG, PROMPT_SOCKET
+from pyovn.core.mistake import Mistake
 from pyovn.lab.compute import Compute
 from pyovn.lab.lab_file import has_private_data
-from pyovn.lab.mistake import Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.prompt import Prompt
 from pyovn.lab.real.lab_directory import LabDirectory
 from pyovn.lab.real.lab_relay import Client
 from pyovn.lab.real.lab_sockets import LabSockets
 from pyovn.lab.real.termination import Terminated, raise_on_termination
-from pyovn.lab.topology_file import Topology
 from pyovn.lab.unix.shell import Outcome
 from pyovn.programs.lab.lines import run_line
 from pyovn.programs.lab.prompt import MappedPrompt, Use, write_file
 from pyovn.programs.lab.terminal import progress, refuse, say
 from pyovn.runtime.io.unixsocket import MAX_NAME
+from pyovn.topology.file import Topology
 
 MAX_REQUEST = 16 * 1024 * 1024
 MAX_CLOCK_LAG_S = 1.0

@@ -166,9 +166,9 @@ def _check_copy(call: Call) -> None:
 def _run_here(call: Call, options: Options) -> int:
     from pyovn.lab.lab_file import is_saved_lab
     from pyovn.lab.topology_file import SMALL, SUFFIXES
-    from pyovn.lab.topology_formats import parse, written
     from pyovn.programs.lab.pages import play_pages
     from pyovn.programs.lab.prompt import converse
+    from pyovn.topology.formats import parse, written
 
     if "example" in options:
         say(written(parse(SMALL)[0], as_yaml=options.last("example", "") == "yaml"))

@@ -1,8 +1,8 @@
-"""The errors of the lab's Python interface."""
+"""The errors of the lab's Python interface and of topology files."""
 
 
 class Mistake(ValueError):
-    """An invalid request to the lab, such as a duplicate name. The message says how to correct it."""
+    """An invalid request, such as a duplicate name. The message says how to correct it."""
 
 
 class Failed(RuntimeError):

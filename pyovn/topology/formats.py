@@ -6,25 +6,47 @@ import json
 import re
 import tomllib
 from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from itertools import count
 from typing import Any
 
-from pyovn.lab.mistake import Mistake
+from pyovn.core.mistake import Failed, Mistake
 
 KeyLines = dict[tuple[str, ...], int]
 """The line of each path of keys, such as ("switch", "web", "subnet")."""
 
 DEPTH = 3
+"""The length of the path of an ordinary key."""
+MAX_DEPTH = 6
 MAX_VALUES = 100_000
+"""The number of values that aliases may add to a YAML file."""
+_FLAGS = ("dhcp", "port_security", "snat", "log", "check")
 _YAML = re.compile(r"(?:[ \t]*(?:#.*)?\n)*[ \t]*(?:%YAML |---|\{|- |[\w\"'-]+[ \t]*:)")
 _MERGE = "tag:yaml.org,2002:merge"
-_TABLES = (("switch",), ("router",), ("vm",), ("physical",), ("host",))
+_TABLES = (("switch",), ("router",), ("vm",), ("physical",), ("host",), ("group",), ("balancer",))
 _HEADING = re.compile(r"\s*\[([^\]]+)\]")
 _KEY = re.compile(r"""\s*([\w."'-]+)\s*=""")
 
 
 class TopologyFileError(Mistake):
     """A topology file is invalid. The message has the line number and a remedy."""
+
+    key: tuple[str, ...] = ()
+    """The path of the key that has the mistake, if that is known."""
+
+
+@contextmanager
+def at(lines: KeyLines, *path: str) -> Iterator[None]:
+    """Turn a `Mistake` or `Failed` in the block into a `TopologyFileError` with the line number of the key `path`."""
+    try:
+        yield
+    except TopologyFileError:
+        raise
+    except (Mistake, Failed) as error:
+        line = next((lines[path[:length]] for length in range(len(path), 0, -1) if path[:length] in lines), 1)
+        located = TopologyFileError(f"line {line}: {str(error).strip()}")
+        located.key = path
+        raise located from None
 
 
 def parse(text: str) -> tuple[Any, KeyLines]:
@@ -45,11 +67,10 @@ def _toml(text: str) -> tuple[Any, KeyLines]:
         content = tomllib.loads(text)
     except ValueError as error:
         fact, _, place = str(error).partition(" (at ")
-        at = re.match(r"line (\d+)", place)
+        line_of_error = re.match(r"line (\d+)", place)
+        number = int(line_of_error[1]) if line_of_error else len(text.splitlines())
         remedy = 'each key is set once, as key = "text" or key = ["a", "b"]'
-        raise TopologyFileError(
-            f"line {at[1] if at else len(text.splitlines())}: {fact[:1].lower()}{fact[1:]}; {remedy}"
-        ) from None
+        raise TopologyFileError(f"line {number}: {fact[:1].lower()}{fact[1:]}; {remedy}") from None
     lines: KeyLines = {}
     heading: tuple[str, ...] = ()
     for number, line in enumerate(text.split("\n"), 1):
@@ -70,7 +91,7 @@ def _yaml(text: str) -> tuple[Any, KeyLines]:
 
     lines: KeyLines = {}
     try:
-        return _value(yaml.compose(text, yaml.SafeLoader), (), lines, count()), lines
+        return _value(yaml.compose(text, yaml.SafeLoader), (), lines, count(-len(text))), lines
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         fact = getattr(error, "problem", "a character is not allowed")
@@ -85,7 +106,7 @@ def _value(node: Any, path: tuple[str, ...], lines: KeyLines, made: Iterator[int
     PyYAML's own loader is not used, because it would read a MAC address such as 52:54:00:12:34:56 as a number, and
     accept duplicate keys.
     """
-    if len(path) > DEPTH + 1:
+    if len(path) > MAX_DEPTH:
         raise RecursionError
     if next(made) >= MAX_VALUES:
         raise TopologyFileError(
@@ -130,7 +151,7 @@ def _plain(text: str, path: tuple[str, ...]) -> Any:
     `null`, `on` and `off` are valid names, so they are YAML keywords only where a name is not allowed.
     """
     known: dict[str, Any] = {"true": True, "yes": True, "false": False, "no": False, "": ""}
-    if path[-1:] == ("dhcp",) and len(path) == DEPTH:
+    if len(path) == DEPTH and path[-1] in _FLAGS:
         known |= {"on": True, "off": False}
     elif len(path) < DEPTH:
         known |= {word: {} for word in ("", "~", "null") if not word or path[:1] in _TABLES}
@@ -145,20 +166,34 @@ def written(content: Mapping[str, Any], *, as_yaml: bool) -> str:
 def _yaml_lines(table: Mapping[str, Any], indent: str) -> Iterator[str]:
     for key, value in table.items():
         if isinstance(value, dict):
-            yield f"{indent}{key}:"
+            yield f"{indent}{_key(key)}:"
             yield from _yaml_lines(value, f"{indent}  ")
         else:
             yield f"{indent}{_key(key)}: {_json(key, value)}".replace("\n]", "\n  ]")
 
 
 def _toml_lines(table: Mapping[str, Any], path: tuple[str, ...]) -> Iterator[str]:
-    values = [f"{_key(key)} = {_json(key, value)}" for key, value in table.items() if not isinstance(value, dict)]
+    """Each switch, router and so on gets a heading. The tables within it are written on one line."""
+    has_headings = len(path) < DEPTH - 1
+    tables = {key: value for key, value in table.items() if isinstance(value, dict) and has_headings}
+    values = [line for key, value in table.items() if key not in tables for line in _assignments(key, value)]
     if path and (values or not table):
-        yield f"\n[{'.'.join(path)}]"
+        yield f"\n[{'.'.join(map(_key, path))}]"
     yield from values
-    for key, value in table.items():
-        if isinstance(value, dict):
-            yield from _toml_lines(value, (*path, key))
+    for key, value in tables.items():
+        yield from _toml_lines(value, (*path, key))
+
+
+def _assignments(key: str, value: Any) -> list[str]:
+    if isinstance(value, dict) and value:
+        return [f"{_key(key)}.{_key(name)} = {_inline(name, item)}" for name, item in value.items()]
+    return [f"{_key(key)} = {_inline(key, value)}"]
+
+
+def _inline(key: str, value: Any) -> str:
+    if not isinstance(value, dict):
+        return _json(key, value)
+    return "{" + ", ".join(f"{_key(name)} = {_inline(name, item)}" for name, item in value.items()) + "}"
 
 
 def _key(key: str) -> str:
@@ -166,4 +201,4 @@ def _key(key: str) -> str:
 
 
 def _json(key: str, value: Any) -> str:
-    return json.dumps(value, ensure_ascii=False, indent=4 if key == "commands" else None)
+    return json.dumps(value, ensure_ascii=False, indent=4 if key == "commands" else None).replace("\x7f", "\\u007f")

@@ -1,10 +1,10 @@
-"""Checks the types of the arguments that a Python program gives to the lab."""
+"""Checks the types of the arguments that a Python program passes."""
 
 from __future__ import annotations
 
 from numbers import Real
 
-from pyovn.lab.mistake import Mistake
+from pyovn.core.mistake import Mistake
 
 
 def wrong_type(value: object, wanted: str) -> Mistake:

@@ -1,0 +1,1 @@
+"""Tests of topology files, `pyovn apply` and `pyovn export`."""
