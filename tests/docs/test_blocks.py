@@ -6,6 +6,7 @@ from tests.docs.pages import PAGES, ROOT, sections
 
 RUN_WHOLE = {
     "docs/guides/acls.md": "tests/docs/test_network_guides.py",
+    "docs/guides/apply.md": "tests/docs/test_apply_guide.py",
     "docs/guides/cloud-copy.md": "tests/docs/test_cloud_guides.py",
     "docs/guides/openstack.md": "tests/docs/test_cloud_guides.py",
     "docs/guides/gateways.md": "tests/docs/test_network_guides.py",
@@ -22,6 +23,7 @@ blocks they run.
 """
 BY_HEADING = (
     "tests/docs/test_examples.py",
+    "tests/docs/test_apply_guide.py",
     "tests/docs/test_network_guides.py",
     "tests/docs/test_cloud_guides.py",
     "tests/diagnostics/probe/test_page.py",
