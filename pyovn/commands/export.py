@@ -9,6 +9,7 @@ from pyovn.commands.call import Call
 from pyovn.commands.databases import NORTHBOUND
 from pyovn.commands.syntax import Syntax
 from pyovn.core.mistake import Mistake
+from pyovn.core.printable import printable
 from pyovn.topology.export.content import exported
 from pyovn.topology.formats import written
 from pyovn.topology.rows import Snapshot
@@ -38,6 +39,8 @@ def run(call: Call) -> int:
     except Mistake as error:
         raise CommandError(str(error)) from None
     for note in notes:
-        call.note(note)
+        call.out.write(f"# {printable(note)}\n")
+        if call.host.has_reader():
+            call.note(note)
     call.out.write(written(content, as_yaml="yaml" in call.options).lstrip("\n"))
     return 0

@@ -83,7 +83,7 @@ def test_one_of_several_files_is_exported_by_its_name_with_the_provider_network_
     bed = Bed()
     bed.apply(tenant.format("a", 10), file="a.toml")
     bed.apply(tenant.format("b", 11), file="b.toml")
-    assert "`pyovn export b` prints that file" in bed.pyovn("export").err
+    assert "`pyovn export b` prints that file" in bed.export()
     assert "there is no file c; the applied files are a, b" in bed.pyovn("export", "c").err
     text = bed.export("b")
     assert list(tomllib.loads(text)["router"]) == ["b"] and bed.try_apply(text, "--diff").status == 0
@@ -92,8 +92,8 @@ def test_one_of_several_files_is_exported_by_its_name_with_the_provider_network_
 @pytest.mark.parametrize("source", ["--sample=openstack", "--nb=pyovn/samples/kubernetes/n1-ovnnb_db.db.gz"])
 def test_rows_of_a_cloud_are_left_out(source, capsys):
     assert run_pyovn("export", [source]) == 0
-    out, err = capsys.readouterr()
-    assert out == "" and "left out" in err
+    out, _ = capsys.readouterr()
+    assert tomllib.loads(out) == {} and out.startswith("# left out")
 
 
 def built_by(lines):
