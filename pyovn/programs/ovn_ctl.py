@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import sys
 from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -32,7 +33,7 @@ from pyovn.services.command_line import (
 from pyovn.services.commands import ServiceError, say, warn
 from pyovn.services.database_files import check_backup, replace_file
 from pyovn.services.exclusive import exclusive, uninterrupted
-from pyovn.services.invitation import MAX_TOKEN, parse_token
+from pyovn.services.invitation import Token, parse_token, read_token
 from pyovn.services.join import Membership, external_id, need_space, redeem, vsctl
 from pyovn.services.listener_warnings import switch_listener_warnings
 from pyovn.services.remove_host import remove_host
@@ -122,6 +123,8 @@ OF_THIS_CALL = {"enable": "no", "encap-ip": "", "encap-type": "", "timeout": "30
 """The options that apply only to this run of ovn-ctl and are not stored for systemd units, with their defaults."""
 FOR_THE_SWITCH = ("db-sock", "monitor", "rotate")
 """Options that `join` passes on to ovs-ctl."""
+_BETWEEN_REMOTES = re.compile(r"\s*,\s*|\s+(?=(?:tcp|ssl|unix|cid):)")
+"""A comma, or the space before another remote. A socket's path may have spaces too."""
 
 
 @dataclass
@@ -351,7 +354,7 @@ class Control:
 
         Starts Open vSwitch and ovn-controller, and waits until the chassis is registered.
         """
-        remote = "".join(self.settings.words[1:2])
+        remote = ",".join(part for word in self.settings.words[1:] for part in _BETWEEN_REMOTES.split(word) if part)
         tls_files = tuple[str, ...]()
         is_token = bool(remote) and ":" not in remote
         check_options("" if is_token else remote, self.settings["encap-ip"], self.settings["encap-type"])
@@ -365,9 +368,8 @@ class Control:
             systemd.need_systemd()
         self._need_switch_access()
         if is_token:
-            name, (remote, tls_files) = self._redeem(
-                sys.stdin.readline(2 * MAX_TOKEN).strip() if remote == "-" else remote, name
-            )
+            token = read_token(sys.stdin) if remote == "-" else parse_token(remote)
+            name, (remote, tls_files) = self._redeem(token, name)
         if name:
             self._take_name(name)
         if self.settings.is_on("enable"):
@@ -448,12 +450,11 @@ class Control:
         switch = Settings(ovs_defaults(self.ovs))
         systemd.replace_options(ovs.server(switch, self.ovs), switch, dict.fromkeys(names, ""))
 
-    def _redeem(self, text: str, name: str) -> tuple[str, Membership]:
+    def _redeem(self, token: Token, name: str) -> tuple[str, Membership]:
         """Exchange an invitation token for a certificate; returns the chassis name and the `Membership` (southbound
         remote and TLS files). RBAC requires the certificate to carry the chassis name. An existing host keeps its
         chassis name, and a new one takes the name in the token.
         """
-        token = parse_token(text)
         with contextlib.suppress(ServiceError):
             name = name or (external_id(self.settings, "ovn-remote") and external_id(self.settings, "system-id"))
         name = name or token.host

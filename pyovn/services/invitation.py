@@ -18,7 +18,7 @@ import time
 from contextlib import suppress
 from hashlib import sha256
 from ipaddress import ip_address
-from typing import NamedTuple, TypeVar, get_type_hints
+from typing import NamedTuple, TextIO, TypeVar, get_type_hints
 
 from pyovn.services.commands import ServiceError
 
@@ -29,6 +29,7 @@ MAX_MESSAGE, MAX_TOKEN = 1 << 16, 1024
 HOST_NAME = re.compile(r"\A[A-Za-z0-9][A-Za-z0-9_.-]{0,63}\Z")
 
 _PREFIX = "ovn1."
+_FOREIGN = re.compile(r"[^A-Za-z0-9_.-]")
 _ADDRESS = re.compile(r"\A(?=.{1,61}\Z)[0-9A-Fa-f.:]+(%[\w-]+(\.\w+)?)?\Z")
 
 T = TypeVar("T", bound=tuple[object, ...])
@@ -89,13 +90,13 @@ def format_token(token: Token) -> str:
 
 
 def parse_token(text: str) -> Token:
-    """Decode and validate a token; raises `ServiceError` if it is invalid."""
+    """Decode and validate a token; raises `ServiceError` if it is invalid.
+
+    Mail and chat may have wrapped or quoted it, so all characters that no token has are ignored.
+    """
+    encoded = _FOREIGN.sub("", text).removeprefix(_PREFIX)
     with suppress(ValueError):
-        token = (
-            decode(base64.urlsafe_b64decode(text.removeprefix(_PREFIX) + "=="), Token)
-            if len(text) <= MAX_TOKEN
-            else None
-        )
+        token = decode(base64.urlsafe_b64decode(encoded + "=="), Token) if len(encoded) <= MAX_TOKEN else None
         if (
             token
             and HOST_NAME.match(token.host)
@@ -106,6 +107,18 @@ def parse_token(text: str) -> Token:
             ip_address(token.address)
             return token
     raise ServiceError("this is neither a remote such as tcp:IP:6642, nor a complete token from `ovn-ctl invite`")
+
+
+def read_token(stream: TextIO) -> Token:
+    """Read lines until they make a token. A terminal has no end of file after a paste, so an empty line ends it."""
+    text = ""
+    while len(text) < 2 * MAX_TOKEN and (line := stream.readline(2 * MAX_TOKEN)):
+        if stream.isatty() and text.strip() and not line.strip():
+            break
+        text += line
+        with suppress(ServiceError):
+            return parse_token(text)
+    return parse_token(text)
 
 
 def fingerprint_of(certificate: bytes) -> str:

@@ -67,6 +67,12 @@ def test_join_with_a_new_remote_keeps_the_encap_ip_while_the_host_still_has_that
     assert endpoint_after("") == "203.0.113.2"
     assert endpoint_after(REMOTE) == "192.0.2.2"
 
+    # A list may have spaces, in one argument or between several.
+    remotes = [REMOTE, *(f"tcp:192.0.2.{number}:6642" for number in (7, 8, 9))]
+    endpoint_after("{}, {} '{} {}'".format(*remotes))
+    stored = run(hosts, SECOND, "ovs-vsctl get Open_vSwitch . external_ids:ovn-remote")
+    assert stored.strip('"\n') == ",".join(remotes)
+
 
 @pytest.mark.parametrize(
     "word",

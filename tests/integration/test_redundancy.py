@@ -285,6 +285,10 @@ def test_relay_or_backup_server_without_its_source_is_reported(pair, reserved_po
     eventually(lambda: metric(copy, "ovn_replication_connected") == [0])
     (fault,) = faults(copy, "replication")
     assert fault["problem"].startswith(problem)
+    if what == "sb_relay_ovsdb":
+        backup = "ovsdb-client", "backup", f"unix:{next(copy.folder.rglob('ovnsb_relay_db.sock'))}", "OVN_Southbound"
+        assert "its data may be old" in copy.run(*backup).stderr
+        assert copy.run(*backup, "--force").stdout.startswith("OVSDB JSON")
 
 
 @pytest.mark.parametrize("what", ["nb_ovsdb", "northd"])

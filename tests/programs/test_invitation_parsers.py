@@ -4,6 +4,7 @@
 """
 
 import base64
+import io
 import json
 import os
 import random
@@ -28,6 +29,7 @@ from pyovn.services.invitation import (
     encode,
     format_token,
     parse_token,
+    read_token,
     receive,
 )
 from pyovn.services.open_invitations import Invitation
@@ -97,6 +99,15 @@ def variant(message, dice):
     at = dice.randrange(len(message))
     values[at : at + dice.choice((0, 1, 1, 1))] = dice.choices(VALUES, k=dice.choice((0, 1, 1, 1)))
     return json.dumps(values).encode() if dice.randrange(2) else damaged(encode(message), dice)
+
+
+@pytest.mark.parametrize(
+    "form",
+    ["{0}\n{1}\n", "\ufeff\n{0}\r\n{1}", " `{0}{1}`.", "{0} {1}\xa0", "> {0}\n> {1}\n\nRegards,\n", "{0}\u200b{1}"],
+)
+def test_token_survives_mail_and_chat(form):
+    text = format_token(TOKEN)
+    assert read_token(io.StringIO(form.format(text[:72], text[72:]))) == TOKEN
 
 
 def test_fuzzed_token_is_either_valid_or_refused():

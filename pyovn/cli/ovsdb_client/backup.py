@@ -34,6 +34,11 @@ def backup(job: Job) -> None:
         raise CommandError(
             f"{job.remote}: {job.database} is a backup that has not been copied from its active server yet"
         )
+    if not state.get("connected", True) and "force" not in job.options:
+        raise CommandError(
+            f"{job.remote}: {job.database} is cut off from its cluster or source, so its data may be old; "
+            "use another server, or add --force"
+        )
     schema = job.schema()
     wanted = {
         name: [

@@ -24,7 +24,7 @@ OPTIONS = (
     Option("bare", help="print bare values as lists, without headings"),
     Option("timestamp", help="monitor: print the time of each change"),
     Option("timeout", "required", metavar="SECS", short="t", help="give up after this many seconds"),
-    Option("force", help="restore: accept a backup that has another schema version or no data"),
+    Option("force", help="restore: accept a backup with another schema version or no data; backup: accept old data"),
     Option("leader-only", help="connect only to the leader of a cluster (default)"),
     Option("no-leader-only", help="accept any cluster member, not just the leader"),
     Option("db-change-aware", help="monitor: keep the session when databases are added or removed"),
