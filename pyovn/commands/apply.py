@@ -17,7 +17,7 @@ from pyovn.cli.options import Option
 from pyovn.cli.selections import select
 from pyovn.commands import databases, questions
 from pyovn.commands.call import Call
-from pyovn.commands.databases import NORTHBOUND, SOUTHBOUND
+from pyovn.commands.databases import MAX_SILENCE_S, NORTHBOUND, SOUTHBOUND
 from pyovn.commands.syntax import Syntax
 from pyovn.core.listing import some_of
 from pyovn.core.mistake import Mistake
@@ -54,7 +54,7 @@ OPTIONS = (
         "wait",
         "optional",
         metavar="sb|hv",
-        help=f"wait until all hosts have the change, or with sb ovn-northd (at most {WAIT_S} s, or --timeout)",
+        help="wait until all hosts have the change, or with sb until ovn-northd has it",
     ),
     Option("json", help="print the plan and the outcome as JSON"),
 )
@@ -68,14 +68,17 @@ SYNTAX = Syntax(
     NOTES,
     databases.declare_options(
         sb="the southbound database, for the hosts' names and for --preview and --check (default: $OVN_SB_DB, or this "
-        "machine's)"
+        "machine's)",
+        timeout=f"the limit for --wait (default: {WAIT_S}), and for a server's silence (default: {MAX_SILENCE_S})",
     ),
     finds_installation=True,
+    keeps_running=True,
 )
 
 
 def run(call: Call) -> int:
     file = _file_of(call)
+    call.host.postpone_garbage_collection()
     call.databases.choose_only_zone("this command")
     try:
         topology = read_topology(call.host.read(file))

@@ -165,7 +165,7 @@ def written(content: Mapping[str, Any], *, as_yaml: bool) -> str:
 
 def _yaml_lines(table: Mapping[str, Any], indent: str) -> Iterator[str]:
     for key, value in table.items():
-        if isinstance(value, dict):
+        if isinstance(value, dict) and value:
             yield f"{indent}{_key(key)}:"
             yield from _yaml_lines(value, f"{indent}  ")
         else:

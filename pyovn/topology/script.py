@@ -251,7 +251,7 @@ class Script:
             stated.add(str(subnet))
             options = ("--ecmp",) if len(hops) > 1 else ()
             for hop in hops:
-                yield Step(key, (*options, "lr-route-add", router.name, str(subnet), hop))
+                yield Step(key, (*options, "lr-route-add", router.name, str(subnet), *hop))
         if router.outside is None:
             return
         switch = router.outside.switch
@@ -262,17 +262,19 @@ class Script:
                     gateway = switch.gateway_in(switch.subnet_of(own))
                 yield Step(("router", router.name, "outside"), ("lr-route-add", router.name, prefix, str(gateway)))
 
-    def _next_hop(self, router: Router, prefix: Subnet, text: str) -> str:
-        """The address of a next hop, which may be the name of a VM or router."""
+    def _next_hop(self, router: Router, prefix: Subnet, text: str) -> list[str]:
+        """The arguments of `lr-route-add` for a next hop, which may be the name of a VM or router."""
         if text == "discard":
-            return text
+            return [text]
         if not is_name(text):
             address = parse_address(text)
+            if address.version == 6 and address.is_link_local and router.outside is not None:
+                return [str(address), router.outside.name]
             if not any(port.switch.holds(address) for port in router.ports):
                 raise Mistake(
                     f"{address} is not in a subnet of router {router.name}; choose a neighbor as the next hop"
                 )
-            return str(address)
+            return [str(address)]
         ports = (port for own in router.ports for port in (*own.switch.vms, *own.switch.router_ports))
         neighbors = {port.owner: port for port in ports if port.owner != router.name}
         if text not in neighbors:
@@ -280,7 +282,7 @@ class Script:
         found = neighbors[text].address_in(prefix.version)
         if found is None:
             raise Mistake(f"{text} has no IPv{prefix.version} address; give it one")
-        return str(found)
+        return [str(found)]
 
 
 def _translations(router: Router) -> list[tuple[Address, Subnet]]:

@@ -94,7 +94,7 @@ class Files:
             name,
             gateway=("node1", ["node1", "node2"], ["node2", "node1"], {"node1": 5}),
             snat=(None, False, ["10.0.0.0/8"]),
-            routes=(None, {"192.0.2.0/24": ["203.0.113.250", "203.0.113.251"]}, {"::/0": "2001:db8:ff::fe"}),
+            routes=(None, {"192.0.2.0/24": ["203.0.113.250", "203.0.113.251"]}, {"::/0": "fe80::1"}),
             forward=(None, *({"tcp/2222": f"{vm}:22", "udp/53": vm} for vm in behind[:2])),
         )
 

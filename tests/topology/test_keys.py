@@ -1,5 +1,7 @@
 """Packets in the lab show that the keys do what the manual says, for IPv4 and IPv6."""
 
+import re
+
 import pytest
 
 from pyovn.lab import load
@@ -43,6 +45,9 @@ forward = { "tcp/2222" = "a:22" }
 
 [vm.b]
 floating_ip = ["203.0.113.20", "2001:db8:ff::20"]
+
+[vm.locked]
+limit_in = "20 kbit/s"
 
 [vm.direct]
 limit_out = "20 kbit/s"
@@ -91,7 +96,7 @@ def test_groups_nat_forwards_and_checked_balancers(net, version):
 
 def test_vms_learn_their_settings_and_names(net):
     a, db1, locked = (net.vms[name] for name in ("a", "db1", "locked"))
-    assert a.guest.dhcp().mtu == 1400 and "default via 10.0.1.100" in a.sh("ip route").out
+    assert a.guest.stack.leases.mtu == 1400 and "default via 10.0.1.100" in a.sh("ip route").out
     assert "(10.0.1.3)" in db1.sh("ping -4 -c1 www.web.test").out
     assert "fd00:1::3" in db1.sh("ping -6 -c1 b.web.test").out
     assert locked.guest.dhcp() and locked.guest.dhcp6()
@@ -99,9 +104,12 @@ def test_vms_learn_their_settings_and_names(net):
 
 
 def test_bandwidth_limit_drops_the_excess(net):
-    flood = "ping -c 50 -i 0.01 -s 1200 203.0.113.254"
-    assert " 50 received" in net.vms["a"].sh(flood).out
-    assert 0 < int(net.vms["direct"].sh(flood).out.partition(" received")[0].split()[-1]) < 25
+    def received(sender, address):
+        return int(re.search(r"(\d+) received", net.vms[sender].sh(f"ping -c 50 -i 0.01 -s 1200 {address}").out)[1])
+
+    assert received("a", "203.0.113.254") == 50
+    assert 0 < received("direct", "203.0.113.254") < 25
+    assert 0 < received("a", net.vms["locked"].addresses[1]) < 25
 
 
 def test_lab_and_apply_make_the_same_rows():

@@ -362,10 +362,10 @@ def test_nbctl_check_refuses_a_new_external_dependency_only_on_the_path_of_a_mus
 def test_nbctl_check_runs_again_after_a_concurrent_commit(net, monkeypatch, meanwhile, status, repeats):
     type_in(net, "pg-add g vm2 -- acl-add g to-lport 2 tcp allow")
     others = [meanwhile]
-    guards = foresight._unchanged
+    guards = foresight.unchanged
     monkeypatch.setattr(
         foresight,
-        "_unchanged",
+        "unchanged",
         lambda tables: (others and net.must("node1", f"ovn-nbctl {others.pop()}")) or guards(tables),
     )
     done = net.sh("node1", "echo must vm1 vm2 tcp/80 | ovn-nbctl --check=- pg-del g")
