@@ -83,8 +83,10 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     standby.
     """
 
-    ovn_copy_connections = Flag("ovn-copy-connections", readers=(AGENT,), only_here=True)
-    """Copy the connections of each router from its active gateway to the next one, so that they survive a move."""
+    ovn_copy_connections = Flag("ovn-copy-connections", True, readers=(AGENT,), only_here=True)
+    """Copy the connections of each router from its active gateway to the next one, so that they survive a move.
+    Only an explicit `true` gets a warning where that cannot work.
+    """
 
     ovn_gateway_drain = Flag("ovn-gateway-drain", readers=(AGENT,), only_here=True)
     """Yield this host's gateway ports to the standbys, for maintenance. `pyovn drain` sets it."""

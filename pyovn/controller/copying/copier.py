@@ -11,7 +11,7 @@ from pyovn.controller.copying.work import Work
 from pyovn.controller.copying.zones import PEERS, ZONES
 from pyovn.controller.facts import COPYING, Copying, process, store
 from pyovn.controller.gateway.tunnel_frames import arrival_rules, send_to, sender_of
-from pyovn.controller.host.settings import is_on
+from pyovn.controller.host.settings import wants_copies
 from pyovn.controller.host.udp_backends import has_own_conntrack
 from pyovn.controller.ofctrl.installed import OpenFlowSession
 from pyovn.controller.pinctrl.request import Request
@@ -19,12 +19,11 @@ from pyovn.controller.rule import Rule
 from pyovn.core.machine import NEVER
 from pyovn.logical.actions.userdata import Opcode
 from pyovn.query import Engine
-from pyovn.schemas.vswitch_settings import HostIds
 
 
 def stream_rules(db: Engine, chassis: str) -> Iterator[Rule]:
     """The flows that pass a partner's frames to ovn-controller."""
-    if is_on(db, HostIds.ovn_copy_connections):
+    if wants_copies(db):
         yield from arrival_rules(db, chassis, channel.ETHERTYPE, Opcode.CONNECTION_COPIES)
 
 
@@ -53,7 +52,7 @@ class Copier:
         `are_flows_current` that it has confirmed the latest.
         """
         db = self._db
-        if not is_on(db, HostIds.ovn_copy_connections):
+        if not wants_copies(db):
             self._stop()
             store(db, Copying, COPYING, None)
             return
@@ -124,7 +123,7 @@ class Copier:
     def awaits_copies(self) -> bool:
         """Whether this host lacks the connections of a router that it would take back."""
         if self._work is None:
-            return self._table_key is None and is_on(self._db, HostIds.ovn_copy_connections)
+            return self._table_key is None and wants_copies(self._db)
         # The gateway decides whether to return before `follow` has seen the latest roles.
         receiver = self._work.receiver
         return any(zone.role.is_preferred and receiver.awaits_snapshot(zone) for zone in self._db.items(ZONES))

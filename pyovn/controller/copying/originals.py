@@ -96,6 +96,13 @@ class Originals:
             self._scanned.discard(zone)
         return self.lasting.pop(zone).values()
 
+    def resume(self) -> None:
+        """Go on after a time without polls, in which the records may have become outdated."""
+        self.unscanned.update(self.lasting)
+        if self._scanned is not None:
+            self._scanned.clear()
+        self.poll_now()
+
     def take_changes(self) -> dict[int, Changes]:
         changes, self._changes = self._changes, {}
         return changes

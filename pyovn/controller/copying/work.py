@@ -76,6 +76,8 @@ class Work:
         return peer in self._streams and self._streams[peer].has_greeted
 
     def change_peers(self, gained: Collection[str], lost: Collection[str], now: float) -> None:
+        if gained and self._rests:
+            self.originals.resume()
         for peer in lost:
             self._streams.pop(peer, None)
             self.sender.forget(peer)
@@ -208,6 +210,11 @@ class Work:
 
     # The table
 
+    @property
+    def _rests(self) -> bool:
+        """Whether nobody needs to know the table's contents, as beside a gateway that takes no copies."""
+        return not (self._streams or self._leaving or self.receiver.count)
+
     def drive_table(self, now: float, *, are_flows_current: bool) -> None:
         """Take the table's result, and give it the next request."""
         self._take_result(now)
@@ -221,7 +228,12 @@ class Work:
         if self._writes and self.receiver.needs_usage:
             self.originals.poll_now()
 
-        if self._write(self._urgent_writes) or self.originals.follow_events(self.table, now):
+        if self._write(self._urgent_writes):
+            return
+        if self._rests:
+            self._write(self._writes)
+            return
+        if self.originals.follow_events(self.table, now):
             return
         # Scans and writes take turns.
         may_scan = self._writes.done >= self._must_write
@@ -278,4 +290,5 @@ class Work:
         streams = min((stream.channel.due() for stream in self._streams.values()), default=NEVER)
         if self.table.is_busy or not self._zones:
             return streams
-        return min(streams, *(part.due() for part in (self.originals, self.receiver, self.departures, self._arrivals)))
+        timers = min(self.receiver.due(), self.departures.due(), self._arrivals.due())
+        return min(streams, timers, NEVER if self._rests else self.originals.due())

@@ -13,12 +13,11 @@ from pyovn.controller.facts import COPYING, zone_number
 from pyovn.controller.gateway.duties import PARTNERS, SHARED_PORTS, Duty, attachments, duty_of
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.ct_zones import GIVEN, LIMITS, SHARED
-from pyovn.controller.host.settings import is_on
+from pyovn.controller.host.settings import wants_copies
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig
-from pyovn.schemas.vswitch_settings import HostIds
 
 ID_SIZE = 8
 
@@ -95,7 +94,7 @@ def _zone_names(db: Engine, port: sb.PortBinding) -> Iterator[str]:
 
 
 def _roles(db: Engine, ref: str) -> Iterator[tuple[str, Role]]:
-    if not is_on(db, HostIds.ovn_copy_connections):
+    if not wants_copies(db):
         return
     port = db.get(sb.PortBinding, ref)
     duty = duty_of(db, ref)
@@ -140,7 +139,7 @@ UNPREPARED_HEIRS = index((_ZONES_BY_UNPREPARED_HEIR, _under_one_key))
 
 
 def _peer(db: Engine, chassis: str) -> Iterator[str]:
-    if is_on(db, HostIds.ovn_copy_connections) and copies_connections(db, chassis) and is_alive(db, chassis):
+    if wants_copies(db) and copies_connections(db, chassis) and is_alive(db, chassis):
         yield chassis
 
 

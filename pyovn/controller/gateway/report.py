@@ -17,7 +17,7 @@ from pyovn.controller.gateway.succession import failure_of, name_of, obstacle_of
 from pyovn.controller.gateway.uplinks import cards_of
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.patch import bridge_of
-from pyovn.controller.host.settings import is_on
+from pyovn.controller.host.settings import asks_for_copies, is_on
 from pyovn.logical.hosts import GATEWAY_TYPES
 from pyovn.query import Engine
 from pyovn.schemas import sb
@@ -38,19 +38,22 @@ class Trouble(NamedTuple):
 
 
 def copying_findings(db: Engine) -> Iterator[Finding]:
+    """Where copying cannot work, only a host that has asked for it says so."""
     copying = db.get(Copying, COPYING)
-    if copying is not None and copying.obstacle:
+    if copying is None:
+        return
+    for name in sorted(name_of(db, chassis) for chassis in copying.short_heirs):
+        sentence = f"the next gateway {name} has no room for some copies of connections, so a move would break these"
+        yield Finding(sentence, host_facts.MissingCopies())
+    if not asks_for_copies(db):
+        return
+    if copying.obstacle:
         sentence = f"{HostIds.ovn_copy_connections} has no effect, because {copying.obstacle}"
         yield Finding(sentence, host_facts.IgnoredSetting(str(HostIds.ovn_copy_connections)))
-    elif copying is not None:
-        for name in sorted(name_of(db, chassis) for chassis in UNPREPARED_HEIRS(db, COPYING)):
-            sentence = f"the next gateway {name} takes no copies of connections, so a move would break them"
-            yield Finding(sentence, host_facts.StandbyWithoutCopies())
-        for name in sorted(name_of(db, chassis) for chassis in copying.short_heirs):
-            sentence = (
-                f"the next gateway {name} has no room for some copies of connections, so a move would break these"
-            )
-            yield Finding(sentence, host_facts.MissingCopies())
+        return
+    for name in sorted(name_of(db, chassis) for chassis in UNPREPARED_HEIRS(db, COPYING)):
+        sentence = f"the next gateway {name} takes no copies of connections, so a move would break them"
+        yield Finding(sentence, host_facts.StandbyWithoutCopies())
 
 
 def findings(db: Engine) -> Iterator[Finding]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.host.settings import may_yield, setting
+from pyovn.controller.host.settings import is_gateway, may_yield, setting
 from pyovn.logical.hosts import listed
 from pyovn.packet.address_list import IpAddress, is_unicast, parse_host
 from pyovn.query import Engine, index, query, some
@@ -55,5 +55,5 @@ _ANNOUNCED = index((some(sb.Chassis, lambda row: ChassisConfig.may_yield in row.
 
 @query
 def is_in_use(db: Engine) -> bool:
-    """Whether this host or any other may yield. Otherwise this package computes and sends nothing."""
-    return may_yield(db) or bool(_ANNOUNCED(db, ""))
+    """Whether this host may yield, or is a gateway while another may. Otherwise this package does nothing."""
+    return may_yield(db) or (is_gateway(db) and bool(_ANNOUNCED(db, "")))

@@ -30,7 +30,7 @@ from pyovn.controller.gateway.succession import (
 )
 from pyovn.controller.gateway.uplinks import Uplinks
 from pyovn.controller.host.grace import is_uncompiled
-from pyovn.controller.host.settings import chassis_name, is_on, may_yield
+from pyovn.controller.host.settings import chassis_name, is_on, may_yield, wants_copies
 from pyovn.core.machine import NEVER
 from pyovn.core.value import replace
 from pyovn.openflow.message import PacketOut
@@ -236,7 +236,7 @@ class Gateway:
     @property
     def _copies_connections(self) -> bool:
         copying = self._db.get(Copying, COPYING)
-        return is_on(self._db, HostIds.ovn_copy_connections) and not (copying and copying.obstacle)
+        return wants_copies(self._db) and not (copying and copying.obstacle)
 
     @property
     def _owes_copies(self) -> bool:

@@ -18,6 +18,7 @@ from pyovn.controller.host.settings import (
     open_vswitch,
     setting,
     transport_zones,
+    wants_copies,
 )
 from pyovn.logical.features import FLUSH_LABELS, SAMPLE_REGISTERS
 from pyovn.logical.hosts import listed
@@ -74,8 +75,7 @@ def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
     settings = {key: setting(db, key) or default for key, default in _ECHOED.items()}
     if may_yield(db):
         settings[ChassisConfig.may_yield] = "true"
-    copying = db.get(Copying, COPYING)
-    if is_on(db, HostIds.ovn_copy_connections) and not (copying and copying.obstacle):
+    if wants_copies(db) and _can_copy(db):
         settings[ChassisConfig.copies_connections] = "true"
     return tuple(
         {
@@ -98,6 +98,14 @@ def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
             ChassisConfig.ovn_copy_connections: "true" if is_on(db, HostIds.ovn_copy_connections) else "false",
         }.items()
     )
+
+
+def _can_copy(db: Engine) -> bool:
+    """Until the connection table has been tried, a restarted host keeps its announcement, and a new one makes it."""
+    if copying := db.get(Copying, COPYING):
+        return not copying.obstacle
+    row = db.get(sb.Chassis, chassis_ref(db) or "")
+    return row is None or ChassisConfig.copies_connections(row.other_config)
 
 
 def _switch_supports(db: Engine, feature: str) -> bool:

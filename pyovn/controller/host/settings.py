@@ -13,8 +13,8 @@ from typing import NamedTuple
 from pyovn.controller.facts import LAST_SETTINGS, Fact, LastSettings, process
 from pyovn.logical.hosts import TUNNEL_TYPES, listed, parse_bridge_mappings
 from pyovn.query import Change, Engine, index, query
-from pyovn.schemas import vswitch
-from pyovn.schemas.sb_settings import EncapOptions
+from pyovn.schemas import sb, vswitch
+from pyovn.schemas.sb_settings import EncapOptions, HAChassisIds
 from pyovn.schemas.setting import Flag
 from pyovn.schemas.vswitch_settings import HostIds
 
@@ -152,11 +152,37 @@ def bridge_mappings(db: Engine) -> tuple[tuple[str, str], ...]:
 
 
 @query
+def is_gateway(db: Engine) -> bool:
+    """Whether an HA chassis group has this host and another one. After a boot, the group only has this host's name."""
+    name = chassis_name(db)
+    members = [ref for row in db.find(sb.Chassis, "name", name or "") for ref in db.find(sb.HAChassis, "chassis", row)]
+    for ref in db.find(sb.HAChassis, "chassis", None):
+        vacant = db.get(sb.HAChassis, ref)
+        if vacant and HAChassisIds.chassis_name(vacant.external_ids) == name:
+            members.append(ref)
+    groups = (
+        db.get(sb.HAChassisGroup, ref) for each in members for ref in db.find(sb.HAChassisGroup, "ha_chassis", each)
+    )
+    return any(group and len(group.ha_chassis) > 1 for group in groups)
+
+
+def asks_for_copies(db: Engine) -> bool:
+    """Whether `ovn-copy-connections` is set to true, and not only so by default."""
+    return is_true(setting(db, HostIds.ovn_copy_connections))
+
+
+@query
+def wants_copies(db: Engine) -> bool:
+    """Whether this host copies connections, if it can (`copying/`)."""
+    return asks_for_copies(db) or (is_on(db, HostIds.ovn_copy_connections) and is_gateway(db))
+
+
+@query
 def may_yield(db: Engine) -> bool:
     """Whether a setting lets this gateway yield its ports (`gateway/`)."""
     has_next_hops = bool(listed(setting(db, HostIds.ovn_uplink_probe)))
-    flags = (HostIds.ovn_uplink_failover, HostIds.ovn_gateway_drain, HostIds.ovn_copy_connections)
-    return has_next_hops or any(is_on(db, flag) for flag in flags)
+    flags = (HostIds.ovn_uplink_failover, HostIds.ovn_gateway_drain)
+    return has_next_hops or any(is_on(db, flag) for flag in flags) or wants_copies(db)
 
 
 @query

@@ -7,8 +7,9 @@ import pytest
 from pyovn.controller.copying import channel, items
 from pyovn.controller.copying.receiver import GRACE_S, LEASE_S, RENEWAL_S, RETRY_S
 from pyovn.controller.gateway.stages import COPIES_S
+from pyovn.schemas import sb
 from pyovn.vswitch.sessions import dispatch
-from tests.controller.copying.traffic import COPY, LASTING_S, VIP, Traffic
+from tests.controller.copying.traffic import COPY, LASTING_S, NO_COPY, VIP, Traffic
 from tests.controller.gateway.site import FAILOVER, INBOUND, OUT, Site
 
 pytestmark = pytest.mark.ci_only
@@ -33,8 +34,18 @@ def state(site, host):
     return json.loads(site.net.must(host, "ovn-appctl -t ovn-controller gateway-status"))
 
 
-def test_without_the_setting_a_move_breaks_connections():
-    site, traffic, pairs = with_connections(FAILOVER)
+def test_connections_survive_a_drain_without_any_setting():
+    site, traffic, pairs = with_connections()
+    site.net.must("gw1", "pyovn drain")
+    assert traffic.survivors(pairs) == pairs
+
+    assert state(site, "c1")["copying"] is None
+    assert "0x88b" not in site.net.must("c1", "ovs-ofctl dump-flows br-int table=0")
+    assert [row.name for row in site.net.rows(sb.Chassis) if "may-yield" not in row.other_config] == ["c1"]
+
+
+def test_with_the_setting_off_a_move_breaks_connections():
+    site, traffic, pairs = with_connections(NO_COPY)
     assert traffic.established("gw2") == set()
     site.net.must("gw1", "pyovn drain")
     assert traffic.survivors(pairs) == []
@@ -174,7 +185,7 @@ def test_failure_never_waits(deaf_standby):
 
 
 def test_gateway_does_not_wait_for_one_without_the_setting():
-    site = Site(db1="c1")
+    site = Site(NO_COPY, db1="c1")
     site.set(COPY, "gw1")
     site.net.wait(2)
     began = site.net.now
@@ -229,8 +240,12 @@ def test_guests_and_the_provider_network_cannot_reach_the_stream():
 def test_log_and_doctor_say_that_the_switch_cannot_copy(monkeypatch):
     for kind in [kind for kind in dispatch.HANDLERS if kind.__name__ in ("ConnectionsMod", "LastingRequest")]:
         monkeypatch.delitem(dispatch.HANDLERS, kind)
-    site = Site(COPY)
+    site = Site()
     complaint = "ovn-copy-connections has no effect, because the switch refuses"
+    assert complaint not in site.log("gw1")
+    assert site.net.must("c1", "pyovn problems") == ""
+    site.set(COPY, "gw1")
+    site.net.wait(2)
     assert complaint in site.log("gw1")
     assert complaint in site.net.sh("gw1", "pyovn doctor").out
     assert complaint in site.net.must("c1", "pyovn problems")
@@ -346,9 +361,12 @@ def test_undrain_right_after_a_reboot_waits_for_the_copies():
 
 def test_log_and_doctor_say_that_the_next_gateway_takes_no_copies():
     site = Site(db1="c1")
-    site.set(COPY, "gw1")
+    site.set(NO_COPY, "gw2")
     site.net.wait(5)
     complaint = "the next gateway gw2 takes no copies of connections"
+    assert complaint not in site.log("gw1")
+    site.set(COPY, "gw1")
+    site.net.wait(5)
     assert complaint in site.log("gw1")
     assert complaint in site.net.sh("gw1", "pyovn doctor").out
     assert complaint in site.net.must("c1", "pyovn problems")

@@ -5,6 +5,7 @@ from itertools import count
 from typing import NamedTuple
 
 COPY = "ovn-copy-connections=true"
+NO_COPY = "ovn-copy-connections=false"
 VIP = "172.16.0.50"
 LASTING_S = 5
 """By this age, a connection has been copied."""

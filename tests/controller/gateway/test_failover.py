@@ -30,7 +30,7 @@ FAILOVER_S = 0.7
 
 
 def test_without_the_settings_nothing_moves_and_nothing_is_added():
-    site = Site()
+    site = Site("ovn-copy-connections=false")
     assert site.lost(3, lambda: site.link("down", "gw1"), OUT)[0] >= 2.4
     assert site.holder() == "gw1"
     assert not any("may-yield" in row.other_config for row in site.net.rows(sb.Chassis))

@@ -35,6 +35,7 @@ from pyovn.diagnostics.tools.doctor.node import Node
 from pyovn.diagnostics.tools.doctor.owners import with_owners_fix
 from pyovn.diagnostics.tools.doctor.services import with_own_service
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
+from pyovn.schemas.sb_settings import ChassisConfig
 
 CHANGE_S = 3
 """The time that a change in progress gets to finish, such as the start or migration of a VM."""
@@ -52,7 +53,7 @@ class Role(Enum):
     COPY = "a backup server or relay"
     SOUTHBOUND_SERVER = "the southbound server's machine"
     RELAY = "a relay"
-    YIELDING_HOST = "a host with ovn-uplink-failover, ovn-uplink-probe, ovn-gateway-drain or ovn-copy-connections"
+    YIELDING_HOST = "a gateway that may yield its ports"
     IPSEC_HOST = "a host with ovs-monitor-ipsec"
     INTERCONNECTION = "a machine with ovn-ic"
     DATABASE_FILES = "a machine with a database file"
@@ -204,7 +205,7 @@ def _roles(node: Node, *, probe: bool) -> set[Role]:
 
 def _may_yield(node: Node) -> bool:
     try:
-        return bool(yielding.settings_in_use(node))
+        return bool(yielding.settings_in_use(node)) or ChassisConfig.may_yield(node.chassis.other_config)
     except CannotCheck:
         return False
 

@@ -38,14 +38,14 @@ def read_state(system: System) -> GatewayState:
 
 
 def settings_in_use(node: Node) -> list[str]:
-    """Those of the host's settings that let it yield."""
+    """Those of the host's settings that let it yield, without the defaults."""
     keys = (
         HostIds.ovn_uplink_failover,
         HostIds.ovn_uplink_probe,
         HostIds.ovn_gateway_drain,
         HostIds.ovn_copy_connections,
     )
-    return [key for key in keys if key(node.settings)]
+    return [key for key in keys if key in node.settings and key(node.settings)]
 
 
 def own_gateway(node: Node) -> Iterator[Fault]:

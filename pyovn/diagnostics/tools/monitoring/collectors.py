@@ -229,7 +229,7 @@ def controller(node: Node) -> Iterator[Metric]:
 
 
 def gateway(node: Node) -> Iterator[Metric]:
-    """Whether a gateway with `ovn-uplink-failover`, `ovn-uplink-probe` or `ovn-gateway-drain` has yielded its ports."""
+    """Whether a gateway has yielded its ports, and whether its standbys lack copies of connections."""
     state = read_state(node.system)
     yield Metric("ovn_gateway_drained", "gauge", "Whether the gateway is told to drain.", [({}, state.is_drained)])
     yield Metric(
@@ -376,7 +376,7 @@ def _collectors(node: Node, read_traffic: ReadTraffic | None) -> Iterator[Collec
     if node.is_host:
         yield from (controller, tunnel_endpoint, uplinks, conntrack_zones)
         with suppress(CannotCheck):
-            if settings_in_use(node):
+            if settings_in_use(node) or read_state(node.system).copying is not None:
                 yield gateway
     if node.is_central:
         yield from (progress, route_bfd)
