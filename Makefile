@@ -161,7 +161,8 @@ test-previous: $(VENV)/.developing system  ## Compare with the previous release,
 	sh tests/clouds/soak/install.sh $(PREVIOUS)
 	PYOVN_PREVIOUS=$(PREVIOUS) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest tests/previous
 	PYOVN_EARLIER=$(CURDIR)/$(VENV)/release-$(PREVIOUS)/bin PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest \
-	    tests/integration/test_gateway_upgrade.py tests/integration/test_gateway_uplinks.py -k earlier_release
+	    tests/integration/test_gateway_upgrade.py tests/integration/test_gateway_uplinks.py \
+	    tests/integration/test_gateway_copies.py -k earlier_release
 
 # The Debian package, in dist/. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
 deb:  ## Build the Debian package

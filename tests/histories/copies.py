@@ -1,16 +1,18 @@
-"""Histories of three gateways that copy connections, under moves, lost messages, restarts and partitions.
+"""Histories of three gateways that copy connections, under moves, faults, full tables and reused zone numbers.
 
 Twelve routers prefer the gateways in different orders. Connections open and close all the time.
 The invariants:
 
-- A connection survives, if it was old enough to be copied and the gateways had time between two faults.
+- A connection survives, if the gateways had time between two faults. Unless a gateway dies, its age does not matter.
+- A new connection succeeds, also if copies would fill a table.
 - In the end, the next gateway has exactly the active one's entries, and no gateway has one of a closed connection.
 """
 
+import json
 import sys
 from random import Random
 
-from pyovn.controller.copying.receiver import LEASE_S
+from pyovn.controller.copying.receiver import FILL, LEASE_S
 from tests.controller.copying.traffic import COPY, VIP, Traffic
 from tests.controller.gateway.site import FAILOVER, Site
 from tests.histories.seeds import Broken, Histories
@@ -31,11 +33,25 @@ WAYS = (
 
 
 def draw(random):
-    kinds = ["drain", "uplink", "power", "cut", "controller", "switch", "split", "lossy drain"]
+    kinds = ["drain", "uplink", "power", "cut", "controller", "switch", "split", "lossy drain", "full", "zones"]
     return [[random.choice(kinds), *random.sample(GATEWAYS, 2)] for _ in range(STEPS)]
 
 
-def suffer(site, step):
+def shrink_table(net, gateway):
+    """Leave room for the gateway's own connections and the next new ones, but for hardly any copies."""
+    copies = json.loads(net.must(gateway, "ovn-appctl -t ovn-controller gateway-status"))["copying"]["copies"]
+    own = len(net.must(gateway, "ovs-appctl dpctl/dump-conntrack").splitlines()) - copies
+    net.must(gateway, f"ovs-appctl dpctl/ct-set-maxconns {int((own + len(WAYS)) / FILL) + 1}")
+
+
+def renumber_zones(site, numbers):
+    """Give some tenants' routers each other's zone numbers. A zone is named after its router."""
+    site.nbctl("--wait=hv " + " -- ".join(f"set Logical_Router r{number} name=old{number}" for number in numbers))
+    for number in numbers:
+        site.nbctl(f"--wait=hv set Logical_Router old{number} name=r{number}")
+
+
+def suffer(site, step, clients):
     """Begin a fault, yield, and end it."""
     net = site.net
     kind, gateway, other = step
@@ -43,11 +59,25 @@ def suffer(site, step):
     match kind:
         case "drain" | "lossy drain":
             net.cable(gateway, "loss=3%" if kind == "lossy drain" else "loss=0")
+            if kind == "drain":
+                clients.open()
             net.sh(gateway, "pyovn drain")
             yield
+            if kind == "drain":
+                clients.open()
             net.sh(gateway, "pyovn undrain")
             net.cable(gateway, "loss=0")
+        case "full":
+            shrink_table(net, gateway)
+            yield
+            net.must(gateway, "ovs-appctl dpctl/ct-set-maxconns 100000")
+        case "zones":
+            numbers = clients.random.sample(TENANTS, 3)
+            renumber_zones(site, numbers)
+            clients.close([pair for pair, sender in clients.senders if sender in [f"vm{each}" for each in numbers]])
+            yield
         case "uplink":
+            clients.open()
             site.link("down", gateway)
             yield
             site.link("up", gateway)
@@ -84,6 +114,41 @@ def add_tenants(site, random):
     site.settle()
 
 
+class Clients:
+    """The open connections."""
+
+    def __init__(self, traffic, random):
+        self.traffic = traffic
+        self.random = random
+        self.senders = []
+        """Each connection, with the name of its client."""
+
+    @property
+    def pairs(self):
+        return [pair for pair, _ in self.senders]
+
+    def open(self):
+        """Open a connection on each way; returns the number of failures."""
+        opened = [(self.traffic.connect(sender, address), sender) for sender, address in WAYS]
+        self.senders += [(pair, sender) for pair, sender in opened if pair]
+        return sum(pair is None for pair, _ in opened)
+
+    def close(self, pairs):
+        for pair in pairs:
+            pair.client.abort()
+        self.senders = [(pair, sender) for pair, sender in self.senders if pair not in pairs]
+
+    def turn_over(self, place, *, must_connect=False):
+        self.traffic.run(SETTLING_S)
+        pairs = self.pairs
+        if (lost := len(pairs) - len(self.traffic.survivors(pairs, 5))) > 0:
+            raise Broken("connections are lost", lost, place)
+        self.close(self.random.sample(pairs, len(pairs) // 3))
+        if (failed := self.open()) and must_connect:
+            raise Broken("new connections fail", failed, place)
+        self.traffic.run(SETTLING_S)
+
+
 def play(seed, steps):
     random = Random(seed)
     site = Site(COPY, FAILOVER, hosts=("c1", *GATEWAYS), db1="c1")
@@ -91,27 +156,15 @@ def play(seed, steps):
     site.nbctl("lr-nat-del r1 dnat_and_snat -- lr-nat-del r2 -- lr-nat-add r2 snat 172.17.0.10 10.0.3.0/24")
     add_tenants(site, random)
     traffic = Traffic(site)
-    pairs = []
-
-    def turn_over(place):
-        traffic.run(SETTLING_S)
-        if (lost := len(pairs) - len(traffic.survivors(pairs, 5))) > 0:
-            raise Broken("connections are lost", lost, place)
-        for pair in random.sample(pairs, len(pairs) // 3):
-            pair.client.abort()
-            pairs.remove(pair)
-        pairs.extend(filter(None, (traffic.connect(*way) for way in WAYS)))
-        traffic.run(SETTLING_S)
-
-    turn_over("the start")
+    clients = Clients(traffic, random)
+    clients.turn_over("the start")
     for number, step in enumerate(steps):
-        for _ in suffer(site, step):
-            turn_over(f"step {number}, during the fault")
-        turn_over(f"step {number}, after the fault")
+        for _ in suffer(site, step, clients):
+            clients.turn_over(f"step {number}, during the fault", must_connect=step[0] == "full")
+        clients.turn_over(f"step {number}, after the fault")
 
     _check_tables(site, traffic)
-    for pair in pairs:
-        pair.client.abort()
+    clients.close(clients.pairs)
     traffic.run(LEASE_S + SETTLING_S)
     for gateway in GATEWAYS:
         for router in ROUTERS:

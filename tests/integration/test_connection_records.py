@@ -1,5 +1,6 @@
 """The Python, eBPF and Linux connection tables read and write records by the same rules."""
 
+import socket
 import subprocess
 import sys
 import time
@@ -12,13 +13,18 @@ from pyovn.controller.kernel.conntrack_table import SETTINGS, KernelTable
 from pyovn.packet import connection_record
 from pyovn.packet.connection_record import OWN_TIMEOUT, Change, Ends, Fields, Found, Progress, key_of
 from pyovn.packet.flow import TCP, UDP
+from pyovn.packet.packet import Packet
 from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.vswitch.conntrack.table import track
+from pyovn.vswitch.datapath.actions import Ct
 from pyovn.vswitch.datapath.ebpf.connections import KernelConnections
 from pyovn.vswitch.datapath.ebpf.kernel import Kernel
 from pyovn.vswitch.datapath.ebpf.program import changes
+from pyovn.vswitch.datapath.ebpf.program.stages import ACK
 from pyovn.vswitch.sessions.connection_records import write_record
 from tests.integration.needs import need
 from tests.vswitch.board import make_board
+from tests.vswitch.conntrack.frames import tcp
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.integration
@@ -186,6 +192,73 @@ def test_takeover_gives_the_tables_own_timeouts(table):
     table.write(Change.ADD, list(records))
     table.write(Change.RENEW, list(records), OWN_TIMEOUT)
     assert table.timeouts() == [pytest.approx(3000, abs=100), pytest.approx(7000, abs=100)]
+
+
+@pytest.fixture(params=["python", "linux"])
+def tracking(request):
+    """A table, and a function that lets it see a segment of the connection `MOVED`. eBPF runs Python's rules."""
+    if request.param == "python":
+        datapath = make_board().switch.userspace
+        yield (
+            InSwitch(datapath.connections),
+            lambda frame: track(datapath.conntrack, Packet(frame), Ct(0, True), time.monotonic()),
+        )
+        return
+    need("conntrack")
+    table = request.getfixturevalue("linux")
+    subprocess.check_call(["ip", "link", "set", "lo", "up"])
+    subprocess.check_call(["ip", "route", "add", "local", "10.0.0.0/24", "dev", "lo"])
+    subprocess.check_call(["nft", "add chain inet t sink { type filter hook input priority 0; policy drop; }"])
+    with socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW) as sock:
+        yield table, lambda frame: sock.sendto(frame[14:], ("10.0.0.1", 0))
+
+
+CLIENT, SERVER = ((0x0A000000 + host).to_bytes(16) for host in (1, 2))
+MOVED = connection_record.build(
+    Fields(Ends(CLIENT, SERVER, 1000, 80, TCP, 4, 0), Ends(SERVER, CLIENT, 80, 1000, TCP, 4, 0), bytes(16), bytes(4))
+)
+
+
+def download(send, *starts):
+    """The server sends 100 bytes at each of these numbers, and the client acknowledges the last."""
+    for start in starts:
+        send(tcp(4, 2, 1, (80, 1000), ACK, seq=start, ack=1, size=100))
+    send(tcp(4, 1, 2, (1000, 80), ACK, seq=1, ack=starts[-1] + 100))
+
+
+def has_full_timeout(table):
+    return table.timeouts() == [pytest.approx(432_000, abs=100)]
+
+
+def test_copy_follows_a_scaled_window(tracking):
+    table, send = tracking
+    table.write(Change.ADD, [MOVED])
+    download(send, 1000, 1100, 1_000_000)
+    assert has_full_timeout(table)
+
+
+def test_original_that_becomes_a_copy_forgets_its_numbers(tracking):
+    table, send = tracking
+    table.write(Change.ADD, [MOVED])
+    download(send, 1000)
+    send(tcp(4, 2, 1, (80, 1000), ACK, seq=1100, ack=1, size=100))
+    assert table.write(Change.ADD, [MOVED]) == []
+    download(send, 2_300_000_000, 2_300_000_100)
+    assert has_full_timeout(table)
+
+
+def test_copy_that_begins_with_retransmissions_gets_its_full_timeout(tracking):
+    """The client has had the data up to 9000 through the former gateway, and sends its next request."""
+    table, send = tracking
+    table.write(Change.ADD, [MOVED])
+    for start in (1000, 1100):
+        send(tcp(4, 2, 1, (80, 1000), ACK, seq=start, ack=1, size=100))
+    send(tcp(4, 1, 2, (1000, 80), ACK, seq=1, ack=9000, size=1))
+    if isinstance(table, InLinux):
+        table.write(Change.RENEW, [MOVED], OWN_TIMEOUT)
+    send(tcp(4, 2, 1, (80, 1000), ACK, seq=9000, ack=2, size=100))
+    send(tcp(4, 1, 2, (1000, 80), ACK, seq=2, ack=9100))
+    assert has_full_timeout(table)
 
 
 def test_events_name_the_added_and_the_removed_connections(table):

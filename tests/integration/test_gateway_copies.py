@@ -5,8 +5,10 @@ The tests run on the host's datapath. `make test-uplinks` runs them on the kerne
 
 import contextlib
 import os
+import re
 import select
 import socket
+import struct
 from pathlib import Path
 from typing import NamedTuple
 
@@ -14,7 +16,7 @@ import pytest
 
 from tests.clouds.machines import Machine
 from tests.clouds.site import UPLINK, UPLINK6
-from tests.integration.gateways import FAILOVER, PYOVN, Router, findings_of, replace_controller, running_gateways
+from tests.integration.gateways import DRAIN, FAILOVER, PYOVN, Router, findings_of, replace_controller, running_gateways
 from tests.integration.needs import need
 from tests.waiting import PATIENCE_S, eventually
 
@@ -23,6 +25,8 @@ pytestmark = [pytest.mark.integration, pytest.mark.long]
 COPY = "ovn-copy-connections"
 ROUTER = Router(0)
 PORT = 7000
+CHUNK = 1 << 15
+HOUR_S = 3600
 
 
 class Addresses(NamedTuple):
@@ -211,22 +215,26 @@ def cloud(request):
     with running_gateways(upstream, on_module=True) as net, contextlib.ExitStack() as stack:
         with_our_controllers(net)
         net.tolerate_pauses()
-        net.configure(COPY, "true")
         net.configure(FAILOVER, "true")
         vms = configure(net)
         net.await_sessions()
         net.await_claims_by(net.first)
-        connections = Traffic(net.outside, vms, stack).open()
-        yield net, connections
+        traffic = Traffic(net.outside, vms, stack)
+        yield net, traffic.open(), traffic
         assert [line for host in net.hosts for line in host.complaints() if "Traceback" in line] == []
 
 
 @pytest.fixture
 def ready(cloud):
-    net, connections = cloud
+    net, connections, _ = cloud
     net.await_claims_by(net.first)
     await_copies(net.standby, connections)
-    return cloud
+    return net, connections
+
+
+@pytest.fixture
+def traffic(cloud):
+    return cloud[-1]
 
 
 @pytest.mark.essential
@@ -237,6 +245,55 @@ def test_connections_survive_a_drain_and_its_end(ready):
     net.first.sh(f"{PYOVN} undrain")
     net.await_claims_by(net.first)
     assert_alive(connections)
+
+
+def test_young_connections_survive_a_drain(ready, traffic):
+    net, _ = ready
+    young = traffic.open()
+    net.first.sh(f"ovs-vsctl --no-wait set Open_vSwitch . external_ids:{DRAIN}=true")
+    net.await_claims_by(net.standby)
+    assert_alive(young)
+    net.first.sh(f"{PYOVN} undrain")
+
+
+def download(connections, size):
+    for each in connections:
+        discard(each.client)
+        for _ in range(size // CHUNK):
+            each.server.sendall(bytes(CHUNK))
+            left = CHUNK
+            while left > 0:
+                left -= len(each.client.recv(left))
+
+
+def shortest_timeout_s(gateway, connections):
+    entries = gateway.sh("ovs-appctl dpctl/dump-conntrack -s").splitlines()
+    ports = {f"sport={each.client.getsockname()[1]}," for each in connections}
+    own = [line for line in entries if line.startswith("tcp") and any(port in line for port in ports)]
+    assert len(own) >= len(connections)
+    return min(int(re.search(r"timeout=(\d+)", line)[1]) for line in own)
+
+
+def await_same_timeouts(gateway, moved, unmoved):
+    eventually(lambda: shortest_timeout_s(gateway, unmoved) > HOUR_S)
+    eventually(lambda: abs(shortest_timeout_s(gateway, moved) - shortest_timeout_s(gateway, unmoved)) < HOUR_S)
+
+
+def test_timeouts_and_resets_survive_a_move_and_the_way_back(ready, traffic):
+    """Each gateway in turn misses more data than the windows allow."""
+    net, _ = ready
+    moved = [each for each in traffic.open() if each.client.type == socket.SOCK_STREAM]
+    for command, gateway in (("drain", net.standby), ("undrain", net.first)):
+        net.first.sh(f"{PYOVN} {command}")
+        unmoved = [each for each in traffic.open() if each.client.type == socket.SOCK_STREAM]
+        download(moved + unmoved, 8 * CHUNK)
+        await_same_timeouts(gateway, moved, unmoved)
+
+    for each in moved:
+        each.server.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        each.server.close()
+        with pytest.raises(ConnectionResetError):
+            each.client.recv(1)
 
 
 def test_connections_survive_a_dead_uplink_and_its_repair(ready):
@@ -258,6 +315,30 @@ def test_connections_survive_a_power_loss_and_the_return(ready):
         assert f"dport={PORT}" not in net.first.sh("ovs-appctl dpctl/dump-conntrack")
     net.await_claims_by(net.first)
     assert_alive(connections)
+
+
+@pytest.mark.skipif("PYOVN_EARLIER" not in os.environ, reason="needs the previous release; see `make test-previous`")
+def test_connections_survive_the_upgrade_from_an_earlier_release():
+    """Each gateway is drained in turn, and gets the checkout's ovn-controller."""
+    need()
+    with running_gateways() as net, contextlib.ExitStack() as stack:
+        net.tolerate_pauses()
+        net.configure(COPY, "true")
+        for gateway in net.gateways:
+            replace_controller(gateway, Path(os.environ["PYOVN_EARLIER"]))
+        vms = configure(net)
+        net.await_sessions()
+        net.await_claims_by(net.first)
+        connections = Traffic(net.outside, vms, stack).open()
+        for gateway, other in (net.gateways, net.gateways[::-1]):
+            await_copies(net.standby, connections)
+            gateway.sh(f"{PYOVN} drain")
+            net.await_claims_by(other)
+            assert_alive(connections)
+            replace_controller(gateway)
+            gateway.sh(f"{PYOVN} undrain")
+            net.await_claims_by(net.first)
+            assert_alive(connections)
 
 
 @pytest.mark.reference

@@ -325,6 +325,7 @@ def test_turning_the_setting_off_brings_the_router_back():
     site = Site(FAILOVER)
     site.link("down", "gw1")
     site.net.wait(2)
+    site.set("ovn-copy-connections=false", "gw1", "gw2")
     site.set("ovn-uplink-failover=false", "gw1", "gw2")
     site.net.wait(1)
     assert site.holder() == "gw1"
