@@ -146,8 +146,8 @@ LIMITS = (
     Paragraph("""On the kernel module, a connection that becomes established late is copied later, at up to three times
         its age. A moved connection has the timeouts of the host's sysctls, not those of a zone's timeout policy. If it
         was retransmitting during the move, Linux may lose track of its numbers, and drop a reset 2 GB later."""),
-    Paragraph("""With `nf_conntrack_events=0`, with the switch of 26.3.12, or in a flood, scans find the connections. They
-        come every two seconds, and less often above 100,000 connections."""),
+    Paragraph("""With `nf_conntrack_events=0`, with the switch of 26.3.12, or in a flood, scans find the connections.
+        They come every two seconds, and less often above 100,000 connections."""),
     Paragraph("""A gateway checks how full its table is at least every two seconds. Traffic that takes a quarter of the
         table within that time, or while `ovn-controller` is stopped, can be refused because of copies."""),
     Paragraph("""A network also counts as having lost its carrier when its cards go down for the third time in 30

@@ -250,6 +250,8 @@ def test_connections_survive_a_drain_and_its_end(ready):
 def test_young_connections_survive_a_drain(ready, traffic):
     net, _ = ready
     young = traffic.open()
+    # A UDP connection is established by its first reply.
+    assert_alive(young)
     net.first.sh(f"ovs-vsctl --no-wait set Open_vSwitch . external_ids:{DRAIN}=true")
     net.await_claims_by(net.standby)
     assert_alive(young)

@@ -47,9 +47,10 @@ class Copier:
             return False
         return self._work.receive(peer, frame, now)
 
-    def follow(self, now: float, *, has_flows: bool, are_flows_current: bool) -> None:
+    def follow(self, now: float, *, has_flows: bool, are_flows_current: bool, is_moving: bool) -> None:
         """Do the work that is due. `has_flows` says that the switch has had all flows in this session, and
-        `are_flows_current` that it has confirmed the latest.
+        `are_flows_current` that it has confirmed the latest. `is_moving` says that this gateway is about to yield or
+        return.
         """
         db = self._db
         if not wants_copies(db):
@@ -64,7 +65,8 @@ class Copier:
             return
 
         self._follow_roles(work, now)
-        work.drive_table(now, are_flows_current=are_flows_current)
+        is_moving = is_moving and not (self._awaits_snapshots(work) or self._owes_snapshots(work))
+        work.drive_table(now, are_flows_current=are_flows_current, is_moving=is_moving)
         if work.table.obstacle:
             self._stop(keeps_choice=True)
             store(db, Copying, COPYING, Copying(work.table.obstacle))
@@ -124,17 +126,19 @@ class Copier:
         """Whether this host lacks the connections of a router that it would take back."""
         if self._work is None:
             return self._table_key is None and wants_copies(self._db)
+        return self._awaits_snapshots(self._work) or not self._work.is_ready_to_move
+
+    def _awaits_snapshots(self, work: Work) -> bool:
         # The gateway decides whether to return before `follow` has seen the latest roles.
-        receiver = self._work.receiver
-        return any(zone.role.is_preferred and receiver.awaits_snapshot(zone) for zone in self._db.items(ZONES))
+        return any(zone.role.is_preferred and work.receiver.awaits_snapshot(zone) for zone in self._db.items(ZONES))
 
     @property
     def owes_copies(self) -> bool:
         """Whether the next gateway lacks the connections of a router that is active here."""
-        if self._work is None:
-            return False
-        sender = self._work.sender
-        return bool(sender.missing()) or any(map(sender.owes_snapshot, self._db.items(ZONES)))
+        return self._work is not None and (self._owes_snapshots(self._work) or not self._work.is_ready_to_move)
+
+    def _owes_snapshots(self, work: Work) -> bool:
+        return bool(work.sender.missing()) or any(map(work.sender.owes_snapshot, self._db.items(ZONES)))
 
     def state(self) -> CopyingState | None:
         work = self._work

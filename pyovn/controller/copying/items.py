@@ -18,6 +18,7 @@ from pyovn.packet import connection_record
 from pyovn.packet.connection_record import PORTABLE_SIZE
 
 _HEADER = struct.Struct(f"!B{ID_SIZE}sB")
+NO_ZONE = bytes(ID_SIZE)
 _NUMBER = struct.Struct("!I")
 
 
@@ -49,6 +50,10 @@ class Kind(IntEnum):
 
     TAKEN = 13
     """The answer to `HANDOVER_END`, with the number of connections that the table has refused."""
+
+    # Before a planned move (`hurry.py`).
+    HURRY = 14
+    CAUGHT_UP = 15
 
 
 class Item(NamedTuple):

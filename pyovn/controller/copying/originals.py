@@ -22,6 +22,7 @@ POLL_S = 0.4
 """A connection is copied within two polls."""
 STANDBY_POLL_S = 2.0
 """Without an active zone, a poll only shows how full the table is."""
+HURRIED_POLL_S = 0.05
 STREAM_S = 3.2
 """The age at which a UDP connection is first looked up. No table takes it for a stream before 2 s."""
 BACKOFF = 3
@@ -44,7 +45,7 @@ class Changes:
     ended: list[bytes] = field(default_factory=list)
     begun: list[bytes] = field(default_factory=list)
     answered: list[bytes] = field(default_factory=list)
-    """The connections that have had a reply, but are not lasting yet. Only a leaving zone has these."""
+    """The connections that have had a reply, but are not lasting yet. Only a move makes them count."""
 
 
 class _Lookups(NamedTuple):
@@ -62,6 +63,8 @@ class Originals:
         """The zones whose records may be incomplete, because no scan has read them yet."""
         self.leaving: set[int] = set()
         """The zones whose routers move away. Their connections are looked up at once."""
+        self.hurries = False
+        """Whether a move is near. All zones are then treated like leaving ones, and polled often."""
         self._changes: dict[int, Changes] = {}
         self._young: set[bytes] = set()
         """The keys that await a look-up."""
@@ -111,9 +114,18 @@ class Originals:
         self._polls_at = 0.0
 
     def catch_up(self) -> None:
-        """Find all connections that the leaving zones have now. The table must not be busy."""
+        """Find all connections that the urgent zones have now. The table must not be busy."""
         self._owes_poll = True
         self.poll_now()
+
+    def _is_urgent(self, zone: int) -> bool:
+        return zone in self.leaving or (self.hurries and zone in self.lasting)
+
+    @property
+    def _poll_s(self) -> float:
+        if self.hurries:
+            return HURRIED_POLL_S
+        return POLL_S if self.lasting else STANDBY_POLL_S
 
     @property
     def has_caught_up(self) -> bool:
@@ -171,13 +183,13 @@ class Originals:
         if polled.has_more and self._events_read < EVENTS_A_POLL:
             return
         self._events_read = 0
-        self._polls_at = now + (POLL_S if self.lasting else STANDBY_POLL_S)
+        self._polls_at = now + self._poll_s
 
         if self._owes_poll:
             self._owes_poll = False
             is_incomplete = self._are_events_lost or polled.has_more or not self.unscanned.isdisjoint(self.leaving)
-            self._owes_scan |= is_incomplete
-            self._plan(0.0, POLL_S, sorted(key for key in self._young if zone_of(key) in self.leaving))
+            self._owes_scan |= is_incomplete and bool(self.lasting)
+            self._plan(0.0, POLL_S, sorted(key for key in self._young if self._is_urgent(zone_of(key))))
 
     def _note_events(self, events: Events, now: float) -> None:
         self._are_events_lost |= events.are_lost
@@ -191,7 +203,7 @@ class Originals:
             if has_ended and key not in known:
                 young.discard(key)
                 continue
-            if key in known or zone in self.leaving:
+            if key in known or self._is_urgent(zone):
                 at_once.append(key)
             elif len(young) >= MAX_YOUNG:
                 self._are_events_lost = True
@@ -218,7 +230,7 @@ class Originals:
             found = by_key.get(key)
             progress = Progress.CLOSED if found is None else found.progress
             self._set(key, found.record if found and progress is Progress.LASTING else None)
-            if found and progress is Progress.ANSWERED and zone_of(key) in self.leaving:
+            if found and progress is Progress.ANSWERED and self._is_urgent(zone_of(key)):
                 self._changes_of(zone_of(key)).answered.append(found.record)
             if progress < Progress.LASTING and pause_s <= LAST_PAUSE_S and zone_of(key) in self.lasting:
                 again.append(key)

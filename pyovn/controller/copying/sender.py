@@ -109,10 +109,11 @@ class Sender:
 
     def publish(self, number: int, changes: Changes) -> None:
         zone_id = self._ids.get(number)
+        by_kind = {Kind.REMOVE: changes.ended, Kind.ADD: changes.begun, Kind.HANDOVER_ANSWERED: changes.answered}
         for peer, subscriber in self._subscribers.items():
             if zone_id is None or not subscriber.has_stream(zone_id):
                 continue
-            for kind, records in ((Kind.REMOVE, changes.ended), (Kind.ADD, changes.begun)):
+            for kind, records in by_kind.items():
                 if records:
                     self._send(peer, Item(kind, zone_id, records))
 

@@ -7,12 +7,13 @@ from collections.abc import Callable, Collection, Iterator
 from pyovn.controller.copying import channel, items
 from pyovn.controller.copying.channel import Channel
 from pyovn.controller.copying.handover import HANDOVER_S, Arrivals, Departures
-from pyovn.controller.copying.items import Item, Kind, Outbox
+from pyovn.controller.copying.hurry import Hurry
+from pyovn.controller.copying.items import NO_ZONE, Item, Kind, Outbox
 from pyovn.controller.copying.originals import Originals
 from pyovn.controller.copying.receiver import MAX_COPIES, Receiver
 from pyovn.controller.copying.sender import Sender
 from pyovn.controller.copying.table import Table, Writes
-from pyovn.controller.copying.zones import ID_SIZE, Zone
+from pyovn.controller.copying.zones import Zone
 from pyovn.core.machine import NEVER
 from pyovn.packet.connection_record import OWN_TIMEOUT, Change, protocol_of
 from pyovn.packet.flow import TCP
@@ -32,7 +33,7 @@ class _Stream:
 
     def begin(self) -> None:
         self.outbox = Outbox()
-        self.outbox.append(Item(Kind.HELLO, bytes(ID_SIZE)))
+        self.outbox.append(Item(Kind.HELLO, NO_ZONE))
         self.has_greeted = False
 
     def has_failed(self, now: float) -> bool:
@@ -50,6 +51,7 @@ class Work:
         self.sender = Sender(self.originals, self._send)
         self.receiver = Receiver(self._writes, self._urgent_writes, self._send)
         self.departures = Departures(self._send, self._has_greeted)
+        self._hurry = Hurry(self.originals, self._send)
         self._arrivals = Arrivals(self._urgent_writes, self._send)
         self._streams: dict[str, _Stream] = {}
         self._new_session = new_session
@@ -110,6 +112,8 @@ class Work:
             self.departures.restart(peer)
         elif item.kind in TO_SENDER:
             self.sender.receive(peer, item)
+        elif item.kind in (Kind.HURRY, Kind.CAUGHT_UP):
+            self._hurry.receive(peer, item)
         elif item.kind is Kind.TAKEN:
             self.departures.receive(peer, item)
         elif zone is None:
@@ -208,6 +212,11 @@ class Work:
             self.originals.catch_up()
         self._has_new_leaving = False
 
+    @property
+    def is_ready_to_move(self) -> bool:
+        """Whether the peers that can do so have brought the copies up to the moment."""
+        return self._hurry.is_ready or not (self._zones and any(map(self._has_greeted, self._streams)))
+
     # The table
 
     @property
@@ -215,12 +224,13 @@ class Work:
         """Whether nobody needs to know the table's contents, as beside a gateway that takes no copies."""
         return not (self._streams or self._leaving or self.receiver.count)
 
-    def drive_table(self, now: float, *, are_flows_current: bool) -> None:
-        """Take the table's result, and give it the next request."""
+    def drive_table(self, now: float, *, are_flows_current: bool, is_moving: bool) -> None:
+        """Take the table's result, and give it the next request. `is_moving` says that a planned move is next."""
         self._take_result(now)
         if self.table.is_busy or self.table.obstacle or not self._zones:
             return
         self._follow_leaving(now, are_flows_current=are_flows_current)
+        self._hurry.follow(list(filter(self._has_greeted, self._streams)), now, is_moving=is_moving)
         if not self._urgent_writes:
             self._arrivals.confirm()
         self.receiver.note_written()

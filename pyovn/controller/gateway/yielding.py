@@ -163,6 +163,10 @@ class Gateway:
         """Whether the gateway is drained, or has handed over for a restart."""
         return self._is_drained or now < self.restarts_until
 
+    @property
+    def is_about_to_move(self) -> bool:
+        return self._stage in (Stage.PREPARES, Stage.INTENDS, Stage.RETURNS)
+
     # The steps
 
     def _advance(self, now: float) -> None:
