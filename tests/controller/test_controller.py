@@ -527,6 +527,7 @@ def gateway(host: Host) -> sb.PortBinding:
 
 def test_backup_gateway_fails_over_and_back() -> None:
     host = Host()
+    host.network(Update(sb.SBGlobal, EVERY, {"options": {"northd_internal_version": INTERNAL_VERSION}}))
     host.run()
     ours = next(iter(host.sb.rows(sb.Chassis)))
     host.network(
