@@ -21,15 +21,29 @@ NETWORKS = {
 SOURCE_LINE = "source"
 """The key that names the file and line of ovn-northd that has made a flow."""
 ANNOUNCED_KEYS = {
-    "26.3.12": {"Chassis_Private": {"external_ids": ["ovn-remedies", "ovn-blanks"]}},
+    "26.3.12": {
+        "Chassis_Private": {"external_ids": ["ovn-remedies", "ovn-blanks"]},
+        "Chassis": {
+            "other_config": [
+                "may-yield",
+                "copies-connections",
+                "ovn-copy-connections",
+                "ovn-uplink-failover",
+                "ovn-uplink-probe",
+            ]
+        },
+    },
 }
 """For a previous release, the keys of a chassis that the next one adds or removes."""
 ANNOUNCED_FLOWS = {
     "26.3.12": re.compile(
         r"priority=109,.*(dl_src|dl_dst)=.* actions=drop|priority=109,.*ls_in_l2_lkup|ls_in_l2_lkup.*priority=109,"
+        r"|dl_type=0x88b[56] "
     ),
 }
-"""For a previous release, the flows that the next one adds: the drop of the health checks' MAC address."""
+"""For a previous release, the flows that the next one adds: the drop of the health checks' MAC address, and the frames
+between gateways.
+"""
 UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
