@@ -125,6 +125,10 @@ class Cloud(LabSite):
             row.name or row.uuid: self._gateway_of(row) for row in rows_of(self.northbound(), nb.LogicalRouter).values()
         }
 
+    def serving_hosts(self, router: str) -> list[str]:
+        """The hosts that are a router's gateways now. Only a simulated network knows more than the preferred one."""
+        return list(filter(None, [self.routers[router]]))
+
     def _gateway_of(self, router: nb.LogicalRouter) -> str:
         northbound = self.northbound()
         candidates: list[nb.GatewayChassis | nb.HAChassis] = []

@@ -22,7 +22,7 @@ from pyovn.lab.machine import Machine
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.programs import ovn_tools
 from pyovn.lab.site import locked
-from pyovn.lab.switches import LabSwitch, rows_of
+from pyovn.lab.switches import LabSwitch, rows_of, rows_with
 from pyovn.lab.underlay import UPLINK, Underlay
 from pyovn.lab.unix.shell import Outcome
 from pyovn.lab.vm import Vm
@@ -286,6 +286,19 @@ class Network(Compute):
         if any(len(group.ha_chassis) > 1 for group in rows_of(self.southbound(), sb.HAChassisGroup).values()):
             self.wait(ELECTION_S)
             self.sync()
+
+    def serving_hosts(self, router: str) -> list[str]:
+        northbound = self.northbound()
+        southbound = self.southbound()
+        named = rows_with(northbound, nb.LogicalRouter, "name", router)
+        row = named[0] if named else rows_of(northbound, nb.LogicalRouter)[router]
+        names = [rows_of(northbound, nb.LogicalRouterPort)[uuid].name for uuid in row.ports]
+        hosts = set()
+        for name in (*names, *(f"cr-{name}" for name in names)):
+            for binding in rows_with(southbound, sb.PortBinding, "logical_port", name):
+                if chassis := rows_of(southbound, sb.Chassis).get(binding.chassis or ""):
+                    hosts.add(self.host_of_chassis(chassis.name))
+        return sorted(hosts.difference(self.stopped))
 
     def host_of_chassis(self, chassis: str) -> str:
         for name, node in self.nodes.items():

@@ -217,8 +217,13 @@ def show(prompt: Prompt, words: list[str]) -> Outcome:
             f"switch {' '.join([cloud.shown_name(name), *map(str, switch.subnets)])}: {_vms_text(names, waiting)}"
         )
     for name, gateway in cloud.routers.items():
-        lines.append(f"router {cloud.shown_name(name)}" + (f", with its gateway on {gateway}" if gateway else ""))
+        lines.append(f"router {cloud.shown_name(name)}" + (_gateway_text(cloud, name) if gateway else ""))
     return _printed(lines)
+
+
+def _gateway_text(cloud: Cloud, router: str) -> str:
+    hosts = cloud.serving_hosts(router)
+    return f", with its gateway on {' and '.join(hosts)}" if hosts else ", whose gateway no host serves"
 
 
 def _vm_text(vm: Vm) -> str:

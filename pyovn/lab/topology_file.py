@@ -132,6 +132,8 @@ def build(topology: Topology, cloud: Compute, progress: Progress = lambda text: 
             cloud.sync()
             cloud.must(name, command)
     cloud.sync()
+    if isinstance(cloud, Network):
+        cloud.await_elections()
     for name, settings in topology.cables.items():
         with at(lines, "cable", name):
             cloud.cable(name, *settings.split())

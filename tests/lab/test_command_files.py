@@ -6,6 +6,7 @@ import shlex
 import pytest
 
 from pyovn.lab import load
+from pyovn.lab.prompt import Prompt
 from tests.docs.reader import on_own_machine
 
 TOPOLOGY = '# My network\nhosts = 1\n[switch.web]\nsubnet = "10.0.1.0/24"\ndhcp = true\nvms = ["vm1"]\n'
@@ -38,6 +39,32 @@ def test_save_keeps_each_hand_written_topology_but_not_its_own(lab, tmp_path):
     (tmp_path / "net.toml").write_text(f"# Edited\n{TOPOLOGY}")
     assert lab(saving).stderr == "note: the earlier net.toml is now net.toml.bak2\n"
     assert (tmp_path / "net.toml.bak").read_text() == TOPOLOGY
+
+
+def test_save_and_copy_keep_any_other_file_that_they_replace(lab, tmp_path):
+    for name in ("work.lab", "notes"):
+        (tmp_path / name).write_text("a day of work")
+    lines = "save work.lab", "node1 echo new >/tmp/notes", "copy node1:/tmp/notes"
+    assert lab(shlex.join(["net.toml", *(f"--command={line}" for line in lines)])).returncode == 0
+    assert {(tmp_path / name).read_text() for name in ("work.lab.bak", "notes.bak")} == {"a day of work"}
+
+
+@pytest.mark.parametrize(("first_line", "status"), [("pingal", 127), ("! node1 false", 0), ("! show", 1)])
+def test_script_runs_all_lines_and_fails_if_one_has_not_done_as_expected(lab, first_line, status):
+    done = lab(shlex.join(["net.toml", "-c", first_line, "-c", "node1 echo last"]))
+    assert (done.returncode, done.stdout.splitlines()[-1]) == (status, "last")
+
+
+def test_lab_opens_with_a_serving_gateway_and_shows_the_one_that_serves():
+    gateways = 'router.r1 = {switches = ["web"], outside = "172.16.0.10/24", gateway = ["gw1", "gw2"]}'
+    net = load(f'hosts = ["c", "gw1", "gw2"]\nswitch.web.subnet = "10.0.1.0/24"\nvm.vm1.switch = "web"\n{gateways}\n')
+    prompt = Prompt(net, None)
+    assert prompt.run("vm1 ping -c 1 172.16.0.1").status == 0
+    for stopped, shown in [("", "on gw1"), ("gw1", "on gw2"), ("gw2", "no host serves")]:
+        if stopped:
+            net.stop(stopped)
+            net.wait(10)
+        assert prompt.run("show").out.endswith(f"{shown}\n")
 
 
 def shortest_number(text):

@@ -17,6 +17,7 @@ from pyovn.programs.lab.terminal import refuse, say
 
 HISTORY = ".pyovn_history"
 EXIT = ("exit", "quit")
+EXPECTS_FAILURE = "! "
 
 
 class _UnreadableInput(Exception):
@@ -47,7 +48,10 @@ class LinePrompt(Protocol):
 
 
 def read_lines(prompt: LinePrompt, options: Options) -> int:
-    """Run the lines from -c or the standard input, or prompt for them on a terminal. Returns the last exit status."""
+    """Run the lines from -c or the standard input, or prompt for them on a terminal.
+
+    Returns the exit status of a script's first line that has failed, or else 0.
+    """
     if "command" not in options and sys.stdin.isatty():
         return _ask(prompt, options)
     try:
@@ -62,7 +66,8 @@ def _run_lines(prompt: LinePrompt, lines: Iterable[str], options: Options) -> in
         if line in EXIT:
             break
         if line and not line.startswith("#"):
-            status = run_line(prompt, line, options)
+            line_status = run_line(prompt, line, options)
+            status = status or line_status
     return status
 
 
@@ -82,13 +87,20 @@ def _input_lines() -> Iterator[str]:
 
 
 def run_line(prompt: LinePrompt, line: str, options: Options) -> int:
-    outcome = prompt.run(line)
+    """Print the result of a line, and return its exit status. As in a shell, a leading `!` expects a failure."""
+    command = line.lstrip().removeprefix(EXPECTS_FAILURE)
+    outcome = prompt.run(command)
+    status = outcome.status
+    err = outcome.err
+    if command != line.lstrip():
+        status = int(outcome.status == 0)
+        err += f"`{command}` should have failed\n" if status else ""
     if "json" in options:
-        say(json.dumps({"line": line, "status": outcome.status, "out": outcome.out, "err": outcome.err}) + "\n")
+        say(json.dumps({"line": line, "status": status, "out": outcome.out, "err": err}) + "\n")
     else:
         say(outcome.out)
-        sys.stderr.write(outcome.err)
-    return outcome.status
+        sys.stderr.write(err)
+    return status
 
 
 def _ask(prompt: LinePrompt, options: Options) -> int:

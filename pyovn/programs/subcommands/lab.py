@@ -85,7 +85,8 @@ usage: pyovn lab [OPTION...]                      a prompt on a small network in
        pyovn lab --srcdir=DIR                     write the schemas and links that the fixtures of ovsdbapp look for
 """  # noqa: E501
 NOTES = """\
-The exit status is that of the last line. With pages, it is 0 if every command ran
+A script runs all its lines, and exits with the status of the first that has failed.
+A line that begins with `! ` must fail. With pages, the status is 0 if every command ran
 and printed the page's output. Additional columns in the output are allowed.
 """
 SYNTAX = Syntax(
