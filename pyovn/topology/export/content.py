@@ -19,6 +19,7 @@ from pyovn.topology.owners import Owner
 from pyovn.topology.plan import Plan
 from pyovn.topology.report import entries_of
 from pyovn.topology.rows import GLOBAL, GROUP, ROUTER_PORT, Row, Snapshot
+from pyovn.topology.titles import title
 from pyovn.topology.wanted import Wanted
 
 Content = dict[str, Any]
@@ -166,3 +167,5 @@ def _verify(selection: Selection, content: Content) -> None:
         raise Mistake(
             f"a file cannot describe these rows exactly; adopting it would do: {some_of(list(map(str, changed)), 3)}"
         )
+    if missing := sorted(title(selection.live, row) for row in selection.rows.difference(plan.pairs.values())):
+        raise Mistake(f"a file cannot describe {some_of(missing, 3)}")
