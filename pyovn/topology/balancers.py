@@ -199,6 +199,9 @@ def _forwards(layout: Layout, router: Router) -> list[Balancer]:
             if router.outside is None:
                 raise Mistake(f"router {router.name} has no address from which it could forward; add the key outside")
             backends = _backends(layout, target)
+            for vm in filter(None, (backend.vm for backend in backends)):
+                if not router.part.routes and not any(each.switch is vm.switch for each in router.ports):
+                    raise Mistake(f"router {router.name} cannot reach {vm.name}; add {vm.switch.name} to its switches")
             reached = {address.version for backend in backends for address in backend.addresses}
             vips = [each for each in router.outside.addresses if each.version in reached] or router.outside.addresses
             balancer = balancers.setdefault(protocol, Balancer(f"{router.name}-forward-{protocol}", key, protocol))

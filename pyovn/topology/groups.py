@@ -34,7 +34,7 @@ LOGS_PER_S = 10
 PROTOCOLS = ("tcp", "udp", "sctp")
 GROUP_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_.]*")
 MAX_ACL_NAME = 63
-_RULE = re.compile(r"(\w+)(?: ?/ ?([0-9][0-9, -]*?))?(?: (from|to) (.+))?", re.IGNORECASE)
+_RULE = re.compile(r"(\w+)(?: ?/ ?([0-9][0-9, -]*?))?(?: (from|to) ([^, ].*))?", re.IGNORECASE)
 
 
 class Direction(NamedTuple):

@@ -254,6 +254,8 @@ MISTAKES = {
     WEB + "balancer.l = {address = '1.1.1.1', backends = 'a', check = true}": "balancer.l.check: OVN checks only",
     ROUTER + "router.r.routes.'1.0.0.0/8' = '9.9.9.9'": "9.9.9.9 is not in a subnet of router r",
     ROUTER + "router.r.forward.22 = 'a'": 'router.r.forward.22: "22" is not a port such as "tcp/2222"',
+    ROUTER + "switch.db = {subnet = '10.1.0.0/24', vms = ['c']}\nrouter.r.forward.'tcp/22' = 'c'": "r cannot reach c",
+    WEB + "group.g.allow_in = ['tcp from ,']": "is not a rule such as",
     ROUTER + "router.r.port.web.adress = '10.0.0.9'": "did you mean address?",
     ROUTER + "vm.a.floating_ip = '192.0.2.9'": "192.0.2.9 is needed by both r and the floating IP of a",
     "hosts = ['h1']\n" + ROUTER + "router.r.gateway = ['h2']": "router.r.gateway: there is no host h2",
