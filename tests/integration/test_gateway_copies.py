@@ -269,7 +269,8 @@ def download(connections, size):
 
 
 def shortest_timeout_s(gateway, connections):
-    entries = gateway.sh("ovs-appctl dpctl/dump-conntrack -s").splitlines()
+    # A zone that sees only one direction has further entries, which are never assured.
+    entries = [line for line in gateway.sh("ovs-appctl dpctl/dump-conntrack -m -s").splitlines() if "ASSURED" in line]
     ports = {f"sport={each.client.getsockname()[1]}," for each in connections}
     own = [line for line in entries if line.startswith("tcp") and any(port in line for port in ports)]
     assert len(own) >= len(connections)
