@@ -16,7 +16,7 @@ from tests.diagnostics.benchmark.site import OUTSIDE_FILE, Probe, Site
 from tests.diagnostics.reach.cloud_questions import OUTSIDE
 from tests.diagnostics.reach.zones import AllZones
 
-_PLACEHOLDER = re.compile(r"(?<![\w-])(?<!variables:)(?!ACL\b|NAT\b|BFD\b)[A-Z][A-Z_]+[46]?(?![\w-])")
+_PLACEHOLDER = re.compile(r"(?<![\w-])(?<!variables:)(?!ACL\b|NAT\b|BFD\b|DNS\b)[A-Z][A-Z_]+[46]?(?![\w-])")
 _PROGRAMS = ("ovn-nbctl ", "ovn-sbctl ", "ovs-vsctl ", "ovn-ctl ", "ovs-ctl ", "ip ", "systemctl ", "pyovn undo ")
 _KEPT = (
     *("sentence", "row", "remedy", "guesses", "blanks", "suggestion", "notes", "advice", "owner"),

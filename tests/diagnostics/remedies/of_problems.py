@@ -21,6 +21,7 @@ DHCP = (
     "-- --id=@d create DHCP_Options cidr=10.0.1.0/24 options:lease_time=3600 options:server_id=10.0.1.1 "
     """'options:server_mac="02:00:00:00:01:01"' -- set Logical_Switch_Port vm3 dhcpv4_options=@d"""
 )
+DNS_ROW = "-- --id=@n create DNS records:{} -- add Logical_Switch web dns_records @n"
 IPV6 = (
     f"""{ROUTER_PORT} r1-web 'networks=10.0.1.1/24,"fd01::1/64"' """
     f"""-- {ROUTER_PORT} r1-db 'networks=10.0.2.1/24,"fd02::1/64"'"""
@@ -298,6 +299,16 @@ _SWITCHES = {
     ),
     "invalid DHCP option": _case(
         f"set DHCP_Options {only('DHCP_Options')} options:router=junk", "cannot be sent", "VALUE=10.0.1.1", DHCP
+    ),
+    "renumbered: DHCP router": _case(
+        f"set DHCP_Options {only('DHCP_Options')} options:router=10.7.0.1", "outside the subnet", setup=DHCP
+    ),
+    "renumbered: floating IP": _case(
+        "lr-nat-add r1 dnat_and_snat 172.16.0.5 10.7.0.2", "neither a subnet nor a route", "IP=10.0.2.2"
+    ),
+    "renumbered: DNS record": _case(DNS_ROW.format("vm3=10.7.0.3"), "but the port vm3 has"),
+    "renumbered: two DNS rows": _case(
+        DNS_ROW.format("wiki=10.7.0.3"), "VMs get both", setup=DNS_ROW.format("wiki=10.0.1.3"), drops="10.0.1.3"
     ),
     "missing DHCP option": _case(
         f"remove DHCP_Options {only('DHCP_Options')} options server_mac",

@@ -148,6 +148,12 @@ _FURTHER = {
         quoted="pyovn doctor --probe  # [^;]*",
         then="outside# ip address add 172.16.0.254/24 dev eth0",
     ),
+    "burst below one packet, by a probe": Case(
+        "qos-add web from-lport 100 'inport == \"vm1\"' rate=100000 burst=8",
+        "why --probe vm1 vm2",
+        "its burst of 8 kbit",
+        works="node1# ip netns exec vm1 ping -c 1 -s 1400 10.0.2.2",
+    ),
     "load balancer without a VIP": Case(
         "clear Load_Balancer lb1 vips",
         "why vm1 10.0.1.99 tcp/80",
