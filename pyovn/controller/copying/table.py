@@ -67,6 +67,8 @@ class Table(Protocol):
     """The reason why the table cannot be used; empty if none is known."""
     cost_s: float
     """The pause between two scans for each entry that they examine."""
+    needs_second_renewal: bool
+    """Whether a move's retransmissions can shorten a timeout for good, unless a renewal follows them."""
 
     @property
     def is_busy(self) -> bool:
@@ -149,6 +151,7 @@ class SwitchTable:
     """The table of pyovn's eBPF or Python datapath, through OpenFlow. It lasts for one session with the switch."""
 
     cost_s = 20e-6
+    needs_second_renewal = False
 
     def __init__(self, switch: OpenFlowSession) -> None:
         self.obstacle = ""

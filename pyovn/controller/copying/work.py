@@ -172,8 +172,10 @@ class Work:
         self.departures.cancel(zone.id)
         if zone.number in self.originals.lasting:
             self._stop_leaving(zone.number)
+        elif before is None:
+            self.originals.add(zone.number, ())
         else:
-            copies, absent, source = self.receiver.take_over(zone) if before else (set(), set(), None)
+            copies, absent, source = self.receiver.take_over(zone)
             handed_over = self._arrivals.activate(zone, source, absent, now)
             self.originals.add(zone.number, sorted(copies | handed_over))
             self._must_write = self._writes.queued
@@ -260,8 +262,8 @@ class Work:
     def _run_timers(self, now: float) -> None:
         self.receiver.run_timers(now)
         self.departures.run_timers(now)
-        for zone in self._arrivals.run_timers(now):
-            # The move's retransmissions are over. They may have made Linux shorten some timeouts for good.
+        settled = self._arrivals.run_timers(now)
+        for zone in settled if self.table.needs_second_renewal else ():
             streams = [each for each in self.originals.lasting[zone.number].values() if protocol_of(each) == TCP]
             self._writes.append(Change.RENEW, streams, OWN_TIMEOUT)
 

@@ -33,6 +33,7 @@ class KernelTable:
     """The kernel carries out each request at once, so the next `turn` has its result."""
 
     cost_s = 30e-6
+    needs_second_renewal = True
 
     def __init__(self) -> None:
         self.obstacle = ""
