@@ -263,7 +263,9 @@ class Work:
         self.receiver.run_timers(now)
         self.departures.run_timers(now)
         settled = self._arrivals.run_timers(now)
-        for zone in settled if self.table.needs_second_renewal else ():
+        if not self.table.needs_second_renewal:
+            return
+        for zone in settled:
             streams = [each for each in self.originals.lasting[zone.number].values() if protocol_of(each) == TCP]
             self._writes.append(Change.RENEW, streams, OWN_TIMEOUT)
 
