@@ -6,6 +6,7 @@
 
 import contextlib
 import os
+import re
 import time
 from pathlib import Path
 
@@ -26,6 +27,7 @@ COMMAND_S = PATIENCE_S + ROUTERS // 2
 """The time for a command that moves or compiles all routers."""
 THINKING_S = 0.2
 """A server answers after this time, so that most moves meet a young connection on which the client is silent."""
+_OF_MOVES = re.compile("yield|Claiming lport|Changing chassis|BFD state|opened log")
 
 
 class Requests(Pulse):
@@ -102,6 +104,15 @@ def assert_alive(traffic):
         each.await_answer()
 
 
+def moves_of(net):
+    """The gateways' latest log lines about their ports and sessions, in the order of time."""
+    lines = []
+    for gateway in net.gateways:
+        text = gateway.log("ovn-controller.log") + gateway.log("ovs-vswitchd.log")
+        lines += [f"{line[11:200]} ({gateway})" for line in text.splitlines() if _OF_MOVES.search(line)]
+    return "\n".join(sorted(lines)[-100:])
+
+
 @contextlib.contextmanager
 def moving_only_there_and_back(net, gateway, traffic):
     assert_alive(traffic)
@@ -109,7 +120,7 @@ def moving_only_there_and_back(net, gateway, traffic):
     yield
     await_preferred_gateways(net)
     assert_alive(traffic)
-    assert net.claims() == claims + 2 * own_routers(net, gateway)
+    assert net.claims() == claims + 2 * own_routers(net, gateway), moves_of(net)
 
 
 def start_controller(gateway):
