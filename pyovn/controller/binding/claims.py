@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from pyovn.controller.binding.ha import has_yielded, is_alive
 from pyovn.controller.binding.ports import Binding
 from pyovn.controller.facts import Contested, Fact
 from pyovn.controller.gateway.settings import is_in_use
@@ -31,17 +32,25 @@ class Claims:
         """The time of this host's latest claim of each port."""
         self._waiting_since: dict[str, float] = {}
         """The gateway ports that this host will take from another chassis once ovs-vswitchd has answered."""
+        self._deferred_since: dict[str, float] = {}
+        """The gateway ports that this host would take from a gateway that seems to yield."""
 
     def allowed(self, bindings: Iterable[Binding], now: float) -> list[Binding]:
         """The bindings that may be written now. Their claims are recorded."""
         self._forget(now)
         waited_since = self._waiting_since
         self._waiting_since = {}
+        deferred_since = self._deferred_since
+        self._deferred_since = {}
         allowed = []
         for binding in bindings:
             last = self._at.get(binding.port, -MEMORY_S)
             if binding.taken and now < last + PAUSE_S:
                 continue
+            if binding.taken and self._is_held_by_yielding_gateway(binding.port):
+                since = self._deferred_since[binding.port] = deferred_since.get(binding.port, now)
+                if now < since + PAUSE_S:
+                    continue
             if binding.taken and self._awaits_switch(binding.port, waited_since.get(binding.port, now), now):
                 continue
             if binding.taken and now < last + MEMORY_S:
@@ -54,6 +63,17 @@ class Claims:
     def _is_gateway_port(self, port: str) -> bool:
         row = self._db.get(sb.PortBinding, port)
         return row is not None and row.type in GATEWAY_TYPES
+
+    def _is_held_by_yielding_gateway(self, port: str) -> bool:
+        """Whether the holder of a gateway port is alive, and signals that it yields.
+
+        It will release the port by itself, or else it has just returned: its claim can arrive before the end of its
+        signal.
+        """
+        row = self._db.get(sb.PortBinding, port)
+        if row is None or row.type not in GATEWAY_TYPES or row.chassis is None:
+            return False
+        return is_alive(self._db, row.chassis) and has_yielded(self._db, row.chassis)
 
     def _awaits_switch(self, port: str, since: float, now: float) -> bool:
         """Whether taking a gateway port must wait for a sign of life from ovs-vswitchd.
@@ -81,10 +101,9 @@ class Claims:
 
     def due(self, now: float) -> float:
         """The next time at which a port may be claimed again, or at which a recorded claim expires."""
-        return min(
-            (at + wait_s for at in self._at.values() for wait_s in (PAUSE_S, MEMORY_S) if at + wait_s > now),
-            default=NEVER,
-        )
+        times = [at + wait_s for at in self._at.values() for wait_s in (PAUSE_S, MEMORY_S)]
+        times += (since + PAUSE_S for since in self._deferred_since.values())
+        return min((at for at in times if at > now), default=NEVER)
 
     def _report(self, port: str) -> None:
         row = self._db.get(sb.PortBinding, port)

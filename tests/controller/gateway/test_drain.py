@@ -26,6 +26,20 @@ def test_drain_needs_no_other_setting_and_lasts_through_a_reboot():
     assert site.holder() == "gw1"
 
 
+def test_standby_does_not_take_a_port_back_if_the_claim_overtakes_the_end_of_the_signal():
+    site = Site()
+    net = site.net
+    net.must("gw1", "pyovn drain")
+    net.wait(5)
+    net.stop("gw1", "ovn-controller")
+    net.must("c1", "ovn-sbctl lsp-unbind cr-r1-outside -- lsp-bind cr-r1-outside gw1")
+    net.wait(1)
+    assert site.holder() == "gw1"
+    # This gateway has not really returned.
+    net.wait(1.5)
+    assert site.holder() == "gw2"
+
+
 def test_drained_gateway_keeps_its_chassis_and_stays_drained_even_without_it():
     site = Site()
     site.net.must("gw1", "pyovn drain")
@@ -93,7 +107,7 @@ def test_gateways_that_each_see_an_outdated_signal_do_not_fight_without_a_pause(
         signal = "bfd_status:remote_diagnostic='\"Concatenated Path Down\"'"
         site.net.must(host, f"ovs-vsctl --no-wait set Interface {tunnel} {signal}")
     site.net.wait(1)
-    assert 0 < site.claims() - before <= 2
+    assert site.claims() == before
 
 
 def test_of_two_simultaneous_drains_only_one_succeeds():
