@@ -7,7 +7,7 @@ from pathlib import PurePath
 from typing import TYPE_CHECKING, Any
 
 from pyovn.cli import operations as ops
-from pyovn.cli.client import CommandError, Target, TimedOut, Unreachable
+from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable
 from pyovn.cli.ctl import grammar
 from pyovn.cli.ctl.progress import Progress, progress_of
 from pyovn.cli.ctl.rows import Rows
@@ -25,7 +25,7 @@ from pyovn.core.printable import printable
 from pyovn.ovsdb.data.plain import plain
 from pyovn.topology.file import Topology, lab_only_keys, read_topology
 from pyovn.topology.formats import TopologyFileError
-from pyovn.topology.names import is_name
+from pyovn.topology.names import is_name, why_no_name
 from pyovn.topology.plan import Plan
 from pyovn.topology.report import entries_of, summary
 from pyovn.topology.rows import GLOBAL, Snapshot
@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from pyovn.cli.client import Client
 
 WAIT_S = 60
+FIRST_COMMIT = "Committed. This is the database's first transaction, which cannot be undone."
 USAGE = """\
 usage: pyovn apply [OPTIONS] FILE.toml|FILE.yaml
 
@@ -115,10 +116,13 @@ def _file_of(call: Call) -> str:
 
 
 def _name_of(topology: Topology, file: str) -> str:
-    name = topology.name or PurePath(file).stem
-    if not topology.name and (not is_name(name) or not PurePath(file).suffix):
-        raise Mistake('the rows need a label, and the name of this file cannot be one; add name = "NAME" at the top')
-    return name
+    if topology.name:
+        return topology.name
+    path = PurePath(file)
+    if path.suffix and is_name(path.stem):
+        return path.stem
+    reason = why_no_name(path.stem) if path.suffix else "has no suffix, so it may be a pipe's"
+    raise Mistake(f'the name "{path.stem}" cannot label the rows, because it {reason}; add name = "NAME" at the top')
 
 
 def _with_key(error: Mistake) -> str:
@@ -138,11 +142,12 @@ class _Report:
         self.is_json = "json" in call.options
         entries = entries_of(plan)
         skipped = [*lab_only_keys(plan.wanted.topology), *(f"`{line}`" for line in plan.wanted.skipped_lines)]
-        by_hand = sorted(title(plan.live, row) for row in plan.added_by_hand())
+        changed = {change.old for change in plan.changes}
+        by_hand = sorted((title(plan.live, row), row in changed) for row in plan.added_by_hand())
         self.fields: dict[str, Any] = {
             "name": plan.name,
             "changes": [entry._asdict() for entry in entries],
-            "added_by_hand": by_hand,
+            "added_by_hand": [each for each, _ in by_hand],
             "skipped": [each.strip("`") for each in skipped],
             "preview": None,
             "refusal": "",
@@ -150,9 +155,12 @@ class _Report:
         }
         if skipped:
             self.say(f"Skipped, because only the lab can use them: {', '.join(skipped)}")
-        self.say(*map(str, entries), *(f"? {each}; added by hand, and left alone" for each in by_hand))
+        self.say(*map(str, entries))
+        self.say(
+            *(f"? {each}; added by hand{'' if is_changed else ', and left alone'}" for each, is_changed in by_hand)
+        )
         self.say(summary(entries) if plan.changes else "No changes.")
-        for warning in plan.wanted.warnings:
+        for warning in dict.fromkeys(plan.warnings):
             call.note(warning)
 
     def say(self, *lines: str) -> None:
@@ -166,7 +174,11 @@ class _Report:
 
 def _carry_out(call: Call, client: Client, report: _Report, operations: list[Any]) -> int:
     plan = report.plan
-    _note_unknown_gateways(call, client, plan)
+    try:
+        _note_unknown_gateways(call, client, plan)
+    except (Unreachable, TimedOut, ServerError, CommandError) as error:
+        remote = call.databases.remote(SOUTHBOUND)
+        call.note(f"could not check the gateways' names in the southbound database {remote}: {error}")
     if "preview" in call.options or "check" in call.options:
         if refusal := _foresee(call, client, report, operations):
             call.err.write(f"{call.name}: {refusal}\n")
@@ -187,7 +199,8 @@ def _carry_out(call: Call, client: Client, report: _Report, operations: list[Any
         guards = unchanged(plan.live.tables) if "check" in call.options else []
         goal = _commit(call, client, [*guards, *operations], progress)
         report.fields["committed"] = True
-        report.say("Committed. `pyovn undo last` reverts it.")
+        # In a database's file, the first transaction looks like the result of a compaction.
+        report.say("Committed. `pyovn undo last` reverts it." if plan.live.rows else FIRST_COMMIT)
     if progress is not None:
         _wait(call, client, progress, goal)
     return 0

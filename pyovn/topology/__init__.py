@@ -6,10 +6,10 @@ on an empty database in memory, and commits the difference between that database
 | Step | Code |
 | --- | --- |
 | Text becomes typed parts | `formats.py`, `file.py` |
-| Ports get their addresses | `layout.py`, which keeps those that `in_use.py` finds in the database |
-| Keys become commands | `script.py`, `groups.py`, `balancers.py` |
+| Ports get their addresses | `layout.py`, which keeps those that `in_use.py` finds, and avoids those of `reserved.py` |
+| Keys become commands | `script.py`, `groups.py`, `spoofing.py`, `balancers.py` |
 | Commands become rows | `wanted.py`, `rows.py` |
-| Rows are paired with those of the database | `matching.py`, `owners.py` |
+| Rows are paired with those of the database | `matching.py`, `owners.py`, `mentions.py` |
 | The differences become one transaction, and lines for people | `plan.py`, `transaction.py`, `report.py` |
 | Rows become a file again | `export/` |
 

@@ -215,6 +215,9 @@ def _typed(lines: KeyLines, path: tuple[str, ...], value: Any, form: Any) -> Any
             wanted = str(error).partition(" - at ")[0].replace("Expected", "expected")
             for word, plain in WORDS.items():
                 wanted = wanted.replace(word, plain)
+            if value in ("", {path[-1]: ""}):
+                remedy = "write [] for an empty list" if "a list" in wanted else "give it one"
+                wanted = f"{wanted.partition(', got')[0]}, got no value; {remedy}, or leave the key out"
             raise Mistake(f"{path[-1]}: {wanted}") from None
 
 

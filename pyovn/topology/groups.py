@@ -5,10 +5,9 @@
     to-lport   1002  outport == @db && ip4.src == $web_ip4 && tcp.dst == 5432   allow-related
     to-lport   1002  outport == @db && ip6.src == $web_ip6 && tcp.dst == 5432   allow-related
     to-lport   1000  outport == @db && ip                                       drop
-    from-lport  999  inport == @db && ip                                        allow-related
 
-The last one lets replies back in. Its priority is below that of the drops, so that it does not undo the `allow_out` of
-another group of the same VM.
+A direction without a key gets no ACL, because that could override somebody's drop. Replies pass all the same: a switch
+with any `allow-related` ACL tracks all of its connections.
 """
 
 from __future__ import annotations
@@ -29,7 +28,8 @@ ALLOW = 1002
 LOGGED_DROP = 1001
 """It is above `DROP`, so that a VM's drops are logged if any of its groups asks for that."""
 DROP = 1000
-UNFILTERED = 999
+ALWAYS_ALLOWED = "nd"
+"""OVN allows this before any ACL. So an ACL for it opens nothing, and only makes the switch track connections."""
 LOGS_PER_S = 10
 PROTOCOLS = ("tcp", "udp", "sctp")
 GROUP_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_.]*")
@@ -67,6 +67,12 @@ def group_steps(layout: Layout) -> Iterator[Step]:
             yield from _acls(layout, name, group, direction)
 
 
+def trusts_sources(group: GroupPart) -> bool:
+    """Whether one of a group's valid rules depends on the sender's address."""
+    rules = group.allow_in if isinstance(group.allow_in, list) else []
+    return any("any" not in _peers(_parsed(rule, IN)) for rule in rules)
+
+
 def _acls(layout: Layout, name: str, group: GroupPart, direction: Direction) -> Iterator[Step]:
     rules = getattr(group, direction.key)
     members = f"{direction.port_field} == @{name}"
@@ -76,15 +82,12 @@ def _acls(layout: Layout, name: str, group: GroupPart, direction: Direction) -> 
         return Step(("group", name, key), ("--type=port-group", *options, *words))
 
     if not isinstance(rules, list):
-        opposite = OUT if direction is IN else IN
-        if isinstance(getattr(group, opposite.key), list):
-            yield acl(opposite.key, UNFILTERED, "ip", "allow-related")
         return
     with at(layout.topology.lines, "group", name, direction.key):
         conditions = [condition for rule in rules for condition in _conditions(layout, rule, direction)]
     if direction is OUT:
         conditions += _dhcp_requests(layout, group)
-    for condition in dict.fromkeys(conditions):
+    for condition in dict.fromkeys(conditions or [ALWAYS_ALLOWED]):
         yield acl(direction.key, ALLOW, condition, "allow-related")
     logging = (f"--name={name[:MAX_ACL_NAME]}", f"--meter={name}-log") if group.log else ()
     yield acl(direction.key, LOGGED_DROP if group.log else DROP, "ip", "drop", *logging)
@@ -95,31 +98,41 @@ def _dhcp_requests(layout: Layout, group: GroupPart) -> list[str]:
     gateways = (each for vm in group.vms for each in layout.vms[vm].switch.gateways)
     servers = sorted({str(each) for each in gateways if each.version == 4} | {"255.255.255.255"})
     return [
-        f"ip4.dst == {_set_of(servers)} && udp.src == 68 && udp.dst == 67",
+        f"ip4.dst == {set_of(servers)} && udp.src == 68 && udp.dst == 67",
         "ip6.dst == ff02::1:2 && udp.src == 546 && udp.dst == 547",
     ]
 
 
-def _conditions(layout: Layout, rule: str, direction: Direction) -> list[str]:
-    """The conditions of the ACLs for a rule such as `tcp/80,443 from web, 10.0.0.0/8`."""
+def _parsed(rule: str, direction: Direction) -> re.Match[str]:
     found = _RULE.fullmatch(" ".join(rule.split()))
     protocol = found[1].lower() if found else ""
     is_known = protocol in PROTOCOLS or (protocol in ("any", "icmp") and found and not found[2])
     if not found or not is_known or (found[3] or direction.preposition).lower() != direction.preposition:
         example = f"tcp/22 {direction.preposition} 10.0.0.0/8"
         raise Mistake(f'"{rule}" is not a rule such as "icmp", "tcp/80,443", "udp/5000-5100" or "{example}"')
+    return found
+
+
+def _peers(rule: re.Match[str]) -> list[str]:
+    return (rule[4] or "any").replace(",", " ").split()
+
+
+def _conditions(layout: Layout, rule: str, direction: Direction) -> list[str]:
+    """The conditions of the ACLs for a rule such as `tcp/80,443 from web, 10.0.0.0/8`."""
+    found = _parsed(rule, direction)
+    protocol = found[1].lower()
     if found[2]:
         traffic = _ports(protocol, found[2])
     else:
         traffic = ["ip" if protocol == "any" else protocol]
-    peers = (found[4] or "any").replace(",", " ").split()
+    peers = _peers(found)
     if "any" in peers:
         return traffic
     addresses = [pair for peer in peers for pair in _addresses(layout, peer)]
     conditions = []
     for version in (4, 6):
         if values := list(dict.fromkeys(text for each, text in addresses if each == version)):
-            ends = f"ip{version}.{direction.address_field} == {_set_of(values)}"
+            ends = f"ip{version}.{direction.address_field} == {set_of(values)}"
             conditions += [ends if each == "ip" else f"{ends} && {each}" for each in traffic]
     return conditions
 
@@ -135,7 +148,7 @@ def _ports(protocol: str, text: str) -> list[str]:
             ranges.append(f"{parse_port(low)} <= {protocol}.dst <= {parse_port(high)}")
         else:
             raise Mistake(f"the range {low}-{high} is empty; write {high}-{low}")
-    return [f"{protocol}.dst == {_set_of(single)}", *ranges] if single else ranges
+    return [f"{protocol}.dst == {set_of(single)}", *ranges] if single else ranges
 
 
 def _addresses(layout: Layout, peer: str) -> list[tuple[int, str]]:
@@ -159,5 +172,5 @@ def _addresses(layout: Layout, peer: str) -> list[tuple[int, str]]:
     return meanings[0]
 
 
-def _set_of(values: Sequence[str]) -> str:
+def set_of(values: Sequence[str]) -> str:
     return values[0] if len(values) == 1 else "{" + ", ".join(values) + "}"

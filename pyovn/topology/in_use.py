@@ -55,7 +55,15 @@ def addresses_in_use(database: Snapshot, owners: Owners, file: str) -> InUse:
         {name: _assigned_to(row) for name, row in router_ports.items()},
         occupants,
         _check_sources(database, sorted(database.of(BALANCER), key=lambda row: owners[row] != me)),
+        gateways={name: _gateways(database, owners, me, row) for name, row in router_ports.items()},
     )
+
+
+def _gateways(database: Snapshot, owners: Owners, me: Owner, port: Row) -> list[str]:
+    """A row's name wins over its `chassis_name`, so that a change by hand shows as a difference."""
+    own = [row for row in database.targets(port, "gateway_chassis") if owners[row] == me]
+    own.sort(key=lambda row: -(row["priority"] or 0))
+    return [row.name.removeprefix(f"{port.name}-") for row in own]
 
 
 def _assigned_to(port: Row) -> Assigned:

@@ -7,7 +7,7 @@ list then becomes `["c", "a", "b"]`, `c` gets 10.0.0.4.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import count
 from typing import NamedTuple
@@ -68,6 +68,10 @@ class InUse:
     """For each switch, the users of its IP and MAC addresses."""
     check_sources: Mapping[str, Sequence[Address]] = field(default_factory=dict)
     """For each switch, the addresses from which health checks come."""
+    reserved: Mapping[str, Collection[Address]] = field(default_factory=dict)
+    """For each switch, the addresses that the rows of others name. A port gets one only if the file states it."""
+    gateways: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """For each port of a router, the gateway chassis that the file has given it, beginning with the preferred one."""
 
 
 @dataclass(eq=False)
@@ -85,6 +89,7 @@ class Switch:
     """The VM or router of the file that has each IP and MAC address."""
     occupants: Mapping[Address | str, Occupant] = field(default_factory=dict)
     """The same for the ports of the database that no key describes."""
+    reserved: Collection[Address] = ()
     lowest_free: dict[tuple[Subnet, ...], int] = field(default_factory=dict)
     check_sources: dict[Subnet, Address] = field(default_factory=dict)
 
@@ -106,6 +111,9 @@ class Switch:
     def is_free(self, address: Address | str) -> bool:
         return address not in self.owners and address not in self.occupants and address not in self.gateways
 
+    def can_assign(self, address: Address) -> bool:
+        return self.is_free(address) and address not in self.reserved
+
     def claim(self, name: str, *addresses: Address | str, had: Assigned = UNASSIGNED) -> None:
         """Raise `Mistake` if another port has one of these addresses, unless the database has both already."""
         for address in addresses:
@@ -119,10 +127,10 @@ class Switch:
         """A free address of each subnet. All have the same number, if possible that of the first address of `like`."""
         if like:
             number = int(like[0]) - int(self.subnet_of(like[0]).network_address)
-            if all(0 < number < each.num_addresses - 1 and self.is_free(each[number]) for each in subnets):
+            if all(0 < number < each.num_addresses - 1 and self.can_assign(each[number]) for each in subnets):
                 return numbered(self.name, subnets, number)
         number = self.lowest_free.get(subnets, 2)
-        while not all(map(self.is_free, numbered(self.name, subnets, number))):
+        while not all(map(self.can_assign, numbered(self.name, subnets, number))):
             number += 1
         self.lowest_free[subnets] = number
         return numbered(self.name, subnets, number)
@@ -140,6 +148,8 @@ class Port:
     addresses: list[Address] = field(default_factory=list)
     derived: tuple[Subnet, ...] = ()
     """The subnets in which the file does not state its address."""
+    optional: tuple[Subnet, ...] = ()
+    """The subnets in which it keeps an address that it has, but gets no new one."""
 
     @property
     def text(self) -> str:
@@ -203,7 +213,7 @@ class Layout:
     def __init__(self, topology: Topology, in_use: InUse | None = None) -> None:
         self.topology = topology
         self._lines = topology.lines
-        self._in_use = in_use or InUse()
+        self.in_use = in_use or InUse()
         self.switches = {name: self._switch(name, part) for name, part in topology.switches.items()}
         self.vms = self._vms()
         self.routers = {name: self._router(name, part) for name, part in topology.routers.items()}
@@ -231,7 +241,7 @@ class Layout:
         if subnet not in switch.check_sources:
             highest = min(subnet.num_addresses - 2, LAST_SOURCE)
             candidates = (subnet[number] for number in range(highest, 0, -1))
-            source = next(filter(switch.is_free, candidates), None)
+            source = next(filter(switch.can_assign, candidates), None)
             if source is None:
                 raise Mistake(f"switch {switch.name}: {subnet} has no address left from which the checks could come")
             switch.check_sources[subnet] = source
@@ -268,13 +278,16 @@ class Layout:
             raise Mistake(f'VM {name} is on no switch; add switch = "NAME"')
         switch = self.find_switch(switch_name)
         part = self.topology.vms.get(name) or VmPart()
-        vm = Vm(name, name, switch, key, self._in_use.vms.get(name, UNASSIGNED), part=part)
+        vm = Vm(name, name, switch, key, self.in_use.vms.get(name, UNASSIGNED), part=part)
         if part.address == "":
             vm.derived = switch.subnets
-        elif part.address and switch.part.ipv6:
+        elif part.address:
             with at(self._lines, *key, "address"):
                 stated = [switch.subnet_of(address) for address in addresses_in(part.address)]
-            vm.derived = tuple(each for each in switch.subnets if each.version == 6 and each not in stated)
+            if switch.part.ipv6:
+                vm.derived = tuple(each for each in switch.subnets if each.version == 6 and each not in stated)
+            if isinstance(part.address, str):
+                vm.optional = tuple(each for each in switch.subnets if each.version != stated[0].version)
         switch.vms.append(vm)
         return vm
 
@@ -302,7 +315,7 @@ class Layout:
         part = router_part.port.get(switch.name) or RouterPortPart()
         key = ("router", router, "port", switch.name) if switch.name in router_part.port else ("router", router)
         name = part.name or f"{router}-{switch.name}"
-        port = RouterPort(name, router, switch, key, self._in_use.router_ports.get(name, UNASSIGNED), part=part)
+        port = RouterPort(name, router, switch, key, self.in_use.router_ports.get(name, UNASSIGNED), part=part)
         is_outside = switch.name not in router_part.switches
         with at(self._lines, *key):
             check_name(port.name)
@@ -349,8 +362,9 @@ class Layout:
     def _assign_addresses(self) -> None:
         described = {*self.vms, *(port.peer for port in self._router_ports)}
         for switch in self.switches.values():
-            occupants = self._in_use.occupants.get(switch.name, {})
+            occupants = self.in_use.occupants.get(switch.name, {})
             switch.occupants = {address: each for address, each in occupants.items() if each.port not in described}
+            switch.reserved = self.in_use.reserved.get(switch.name, ())
             self._choose_gateway(switch)
         ports = [*self.vms.values(), *self._router_ports]
         for port in ports:
@@ -434,7 +448,7 @@ class Layout:
         if not any(balancer.check for balancer in self.topology.balancers.values()):
             return
         for switch in self.switches.values():
-            for source in self._in_use.check_sources.get(switch.name, ()):
+            for source in self.in_use.check_sources.get(switch.name, ()):
                 subnet = next((subnet for subnet in switch.subnets if source in subnet), None)
                 if subnet and subnet not in switch.check_sources and switch.is_free(source):
                     switch.check_sources[subnet] = source
@@ -501,7 +515,7 @@ def _keep_addresses(port: Port) -> None:
     if port.had.mac and not port.part.mac and port.had.mac not in switch.owners:
         port.mac = port.had.mac
         switch.claim(port.owner, port.mac, had=port.had)
-    for subnet in port.derived:
+    for subnet in dict.fromkeys((*port.derived, *port.optional)):
         address = _kept_in(port, subnet)
         if address is not None and subnet not in _by_slaac(port):
             port.take([address])
@@ -523,13 +537,19 @@ def _complete(port: Port, number: int) -> None:
     lacking = [subnet for subnet in port.derived if not any(address in subnet for address in port.addresses)]
     if numbered_subnets := tuple(subnet for subnet in lacking if subnet not in by_slaac):
         port.take(switch.free_addresses(numbered_subnets, port.addresses))
-    if port.derived == switch.subnets:
+    if port.derived == switch.subnets or port.optional:
         port.addresses.sort(key=lambda address: switch.subnets.index(switch.subnet_of(address)))
     if not port.mac:
         first = numbers.parse_mac(mac_for(port.addresses, number))
         assert first is not None
-        port.mac = next(filter(switch.is_free, map(numbers.format_mac, count(first, 1 << 32))))
+        free = filter(switch.is_free, map(numbers.format_mac, count(first, 1 << 32)))
+        port.mac = next(mac for mac in free if not any(each in switch.reserved for each in _formed(mac, by_slaac)))
         switch.claim(port.owner, port.mac)
     if by_slaac:
-        interface_id = numbers.link_local(numbers.parse_mac(port.mac) or 0) % 2**SLAAC_LENGTH
-        port.take(subnet[interface_id] for subnet in by_slaac)
+        port.take(_formed(port.mac, by_slaac))
+
+
+def _formed(mac: str, subnets: Sequence[Subnet]) -> list[Address]:
+    """The addresses that SLAAC forms from a MAC address."""
+    interface_id = numbers.link_local(numbers.parse_mac(mac) or 0) % 2**SLAAC_LENGTH
+    return [subnet[interface_id] for subnet in subnets]

@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator
 
+from pyovn.core.mistake import Mistake
+from pyovn.topology.addressing import Subnet, parse_subnet
 from pyovn.topology.owners import INDEXES, NOBODY, Owner, Owners, without_labels
 from pyovn.topology.rows import BALANCER, GLOBAL, ROUTE, ROUTER, SWITCH, Row, Snapshot
 
@@ -50,6 +52,26 @@ def _key(database: Snapshot, row: Row) -> Iterator[Hashable]:
         yield tuple(row[column] for column in INDEXES.get(row.table) or KEY_COLUMNS.get(row.table, ("name",)))
 
 
+def _subnet(row: Row) -> Subnet | None:
+    try:
+        return parse_subnet(row["cidr"] or "", strict=False)
+    except Mistake:
+        return None
+
+
+def _overlap_with(rows: list[Row]) -> Signatures:
+    """Pairs DHCP options whose subnet has grown or shrunk, because the ports of others may use them too."""
+    subnets = {row: _subnet(row) for row in rows}
+
+    def overlapping(database: Snapshot, row: Row) -> Iterator[Hashable]:
+        if row in subnets:
+            yield row
+        elif new := _subnet(row):
+            yield from (each for each, old in subnets.items() if old and (old[0] in new or new[0] in old))
+
+    return overlapping
+
+
 def pair(wanted: Snapshot, live: Snapshot, owners: Owners, me: Owner) -> dict[Row, Row]:
     """The database's row for each row of the file that has one. It may be somebody else's."""
     matcher = _Matcher(wanted, live)
@@ -65,10 +87,12 @@ def pair(wanted: Snapshot, live: Snapshot, owners: Owners, me: Owner) -> dict[Ro
             matcher.pair_held(table, own)
             matcher.pair_held(table, by_hand)
             continue
-        for signatures in (_all_values, _key):
-            matcher.pair_roots(table, own, signatures, must_be_near=True)
-        for signatures in (_all_values, _key):
-            matcher.pair_roots(table, own, signatures, must_be_near=False)
+        likenesses: list[Signatures] = [_all_values, _key]
+        if table == "DHCP_Options":
+            likenesses.append(_overlap_with(own))
+        for must_be_near in (True, False):
+            for likeness in likenesses:
+                matcher.pair_roots(table, own, likeness, must_be_near=must_be_near)
         for signatures in (_all_values, _key):
             matcher.pair_roots(table, by_hand, signatures, must_be_near=True)
         unused = [row for row in by_hand if not live.referrers(row)]

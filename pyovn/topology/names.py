@@ -25,6 +25,12 @@ def is_name(name: str) -> bool:
     return bool(_NAME.fullmatch(name)) and not _NUMBERS.fullmatch(name)
 
 
+def why_no_name(word: str) -> str:
+    if _NUMBERS.fullmatch(word):
+        return "looks like a number or an address"
+    return 'must begin with a letter or digit, and have only those, "-", "_", "." and "/"'
+
+
 def check_name(name: str) -> None:
     if not is_name(name):
         raise Mistake(f'"{name}" cannot be a name here; use letters, digits, "-", "_", "." and "/"')

@@ -18,9 +18,12 @@ from pyovn.topology.formats import at
 from pyovn.topology.global_settings import global_values
 from pyovn.topology.in_use import addresses_in_use
 from pyovn.topology.matching import pair
+from pyovn.topology.mentions import mentioned_names, names_of
 from pyovn.topology.owners import ASSIGNED, LABEL, NOBODY, Owner, Owners, global_label_of
+from pyovn.topology.reserved import reserved_addresses
 from pyovn.topology.rows import (
     GLOBAL,
+    GROUP,
     IDS,
     PORT,
     ROUTER,
@@ -56,8 +59,11 @@ class Plan:
         self.name = name
         self.live = live
         self.owners = Owners(live)
-        self.wanted = Wanted(topology, addresses_in_use(live, self.owners, name))
         self._me = Owner(file=name)
+        in_use = addresses_in_use(live, self.owners, name)
+        in_use.reserved = reserved_addresses(live, self.owners, self._me, topology)
+        self.wanted = Wanted(topology, in_use)
+        self.warnings = list(self.wanted.warnings)
         self._adopt = adopt
         self._rows = self.wanted.rows
         self.pairs = pair(self._rows, live, self.owners, self._me)
@@ -74,14 +80,22 @@ class Plan:
         for row in live.rows.values():
             if row in self._removed:
                 self._check_removable(row)
+        self._check_mentions()
+        self._check_namesakes()
         self.changes = [*self._changes_of_wanted(), *self._changes_of_others(), *self._change_of_root()]
         self.changes += (
             RowChange(row.table, row.uuid, row, None) for row in live.rows.values() if row in self._removed
         )
 
     def added_by_hand(self) -> list[Row]:
-        """The rows that somebody has added to the file's switches, routers and groups. They stay."""
-        found = (target for row in self.pairs.values() if row in self._kept for _, target in self.live.references(row))
+        """The rows that somebody has added to the file's switches, routers and groups, and the groups that somebody has
+        put its ports in, with their rules. They stay.
+        """
+        live = self.live
+        kept = [row for row in self.pairs.values() if row in self._kept]
+        found = [target for row in kept for _, target in live.references(row)]
+        for group in dict.fromkeys(user for row in kept for user, _ in live.referrers(row) if user.table == GROUP):
+            found += (group, *live.targets(group, "acls"))
         return [row for row in dict.fromkeys(found) if row not in self._own and self.owners[row] == NOBODY]
 
     def _at(self, row: Row) -> AbstractContextManager[None]:
@@ -186,11 +200,8 @@ class Plan:
             if target in self._own or live.is_root(target):
                 continue
             if column == "ports" or self._removed.issuperset(live.holders(target)):
-                owner = self.owners[target]
-                whose = "was made by hand" if owner == NOBODY else f"belongs to {owner}"
                 raise Mistake(
-                    f"cannot remove {title(live, row)}, because it holds {title(live, target)}, which {whose}; "
-                    "remove that first"
+                    f"cannot remove {title(live, row)}, because it holds {self._with_owner(target)}; remove that first"
                 )
         for user, column in live.referrers(row):
             type_ = live.column(user.table, column).type
@@ -198,6 +209,44 @@ class Plan:
                 raise Mistake(
                     f"cannot remove {title(live, row)}, because {title(live, user)} needs it; change that first"
                 )
+
+    def _with_owner(self, row: Row) -> str:
+        owner = self.owners[row]
+        return f"{title(self.live, row)}, which {'was made by hand' if owner == NOBODY else f'belongs to {owner}'}"
+
+    def _rows_of_others(self) -> Iterator[Row]:
+        return (row for row in self.live.rows.values() if row not in self._own)
+
+    def _check_mentions(self) -> None:
+        """Refuse to take away a name that somebody else's row uses."""
+        lost = {name: row for row in self._removed for name in names_of(row)}
+        if not lost:
+            return
+        for row in (*self._rows.rows.values(), *self._rows_of_others()):
+            for name in names_of(row):
+                lost.pop(name, None)
+        for user in self._rows_of_others():
+            for name in filter(lost.__contains__, mentioned_names(user)):
+                raise Mistake(
+                    f"cannot remove {title(self.live, lost[name])}, because it is named by {self._with_owner(user)}; "
+                    "change that first"
+                )
+
+    def _check_namesakes(self) -> None:
+        """Refuse a new row whose name a row of another table has. The server would accept it, but ovn-northd cannot."""
+        existing = (*self._rows_of_others(), *self.pairs)
+        taken = {name: row for row in existing for name in names_of(row)}
+        new_rows = (row for row in self._rows.rows.values() if row not in self.pairs)
+        for row in new_rows:
+            for name in names_of(row):
+                other = taken.setdefault(name, row)
+                if other is not row:
+                    namesake = title(self._rows, other) if other.uuid in self._rows.rows else self._with_owner(other)
+                    with self._at(row):
+                        raise Mistake(
+                            f"the {name.kind} {name.text} is needed by both {title(self._rows, row)} and {namesake}; "
+                            "rename one of them"
+                        )
 
     # The changes
 
@@ -238,7 +287,10 @@ class Plan:
             raise self._too_old(row, f"the table {row.table}")
         values = self._rows.plain(row)
         if row.table == "DNS" and not table.has("options") and self.wanted.key_of(row)[0] != "commands":
-            # The names work without `ovn-owned`.
+            self.warnings.append(
+                f"the server's schema {self.live.schema.version} lacks the option ovn-owned of DNS, so a query for an "
+                "address type that one of the file's names lacks goes on to the name servers"
+            )
             return {column: value for column, value in values.items() if column != "options"}
         for column, value in row.values.items():
             if not table.has(column):
@@ -276,21 +328,21 @@ class Plan:
         """Take the file's rows out of the rows that it does not describe.
 
         That concerns the rows that are removed, and the ports, because a port cannot be in two places. The server
-        itself removes weak references.
+        would remove weak references itself, but the plan has to show them.
         """
         described = set(self.pairs.values())
         leaving: dict[Row, set[str]] = {row: set() for row in self._heirs}
         for row in self._own - self._heirs.keys():
             if row in self._removed or row.table in (PORT, ROUTER_PORT):
-                for holder in self.live.holders(row):
+                for holder, _ in self.live.referrers(row):
                     is_place = row in self._removed or holder.table in (SWITCH, ROUTER)
                     if is_place and holder not in described and holder not in self._removed:
                         leaving.setdefault(holder, set()).add(row.uuid)
         for row in sorted(leaving, key=lambda each: each.uuid):
             values = dict(row.values)
             for column, value in row.values.items():
-                if isinstance(value, list) and is_reference(self.live.column(row.table, column)):
-                    values[column] = [uuid for uuid in value if uuid not in leaving[row]]
+                if is_reference(self.live.column(row.table, column)) and not leaving[row].isdisjoint(members(value)):
+                    values[column] = [uuid for uuid in members(value) if uuid not in leaving[row]]
             if row in self._heirs:
                 values[IDS] = row.map(IDS) | {LABEL: self._heirs[row]}
             yield RowChange(

@@ -23,6 +23,7 @@ from pyovn.topology.formats import at
 from pyovn.topology.groups import group_steps
 from pyovn.topology.layout import DHCPV6, SLAAC, Layout, Router, RouterPort, Switch, Vm, addresses_in
 from pyovn.topology.names import check_name, is_name, unknown
+from pyovn.topology.spoofing import anti_spoofing_steps
 from pyovn.topology.steps import Made, Step, add_row, quoted, settings
 
 TUNNEL_MTU = 1442
@@ -74,7 +75,12 @@ class Script:
         self.vms = {name: self._vm(vm) for name, vm in layout.vms.items()}
         self.routers = {name: list(self._router(router)) for name, router in layout.routers.items()}
         self.services = [step for vm in layout.vms.values() for step in self._services_of(vm)]
-        self.services += (*group_steps(layout), *balancer_steps(layout), *dns_steps(layout))
+        self.services += (
+            *group_steps(layout),
+            *anti_spoofing_steps(layout),
+            *balancer_steps(layout),
+            *dns_steps(layout),
+        )
 
     def __iter__(self) -> Iterator[Step]:
         for steps in (*self.switches.values(), self.vms.values(), *self.routers.values(), self.services):
@@ -154,6 +160,12 @@ class Script:
         switch = vm.switch
         columns = settings(addresses=vm.text)
         if switch.part.port_security if vm.part.port_security is None else vm.part.port_security:
+            if not vm.addresses:
+                with at(self._lines, *vm.key):
+                    raise Mistake(
+                        f"{vm.name} has no IP address, so port security would let it use any; "
+                        f"give it one, or add vm.{vm.name}.port_security = false"
+                    )
             columns += settings(port_security=vm.text)
         words = ("lsp-add", switch.name, vm.name, "--", "set", "Logical_Switch_Port", vm.name, *columns)
         for version, is_offered in ((4, switch.part.dhcp), (6, switch.part.ipv6 == DHCPV6)):
@@ -226,6 +238,7 @@ class Script:
     def _gateways(self, router: Router) -> dict[str, int]:
         """The priority of each gateway chassis."""
         stated = router.part.gateway
+        chassis = {name: host.chassis for name, host in self._hosts.items() if host.chassis}
         if isinstance(stated, dict):
             priorities = stated
         elif isinstance(stated, list):
@@ -233,13 +246,19 @@ class Script:
             if len(priorities) < len(stated):
                 raise Mistake("a gateway is listed twice; keep one of them")
         else:
-            priorities = dict.fromkeys([stated] if stated else self.layout.topology.hosts[-1:], 0)
-        chassis = {name: host.chassis for name, host in self._hosts.items() if host.chassis}
+            priorities = dict.fromkeys([stated] if stated else self._default_gateway(router, chassis), 0)
         for host in priorities:
             if "hosts" in self.layout.topology.content and host not in self.layout.topology.hosts:
                 raise unknown("host", host, self.layout.topology.hosts)
             check_name(host)
         return {chassis.get(host, host): priority for host, priority in priorities.items()}
+
+    def _default_gateway(self, router: Router, chassis: dict[str, str]) -> list[str]:
+        """The host that is the router's gateway already, or else the last one."""
+        hosts = self.layout.topology.hosts
+        present = self.layout.in_use.gateways.get(router.outside.name, ()) if router.outside else ()
+        kept = [host for name in present for host in hosts if name in (host, chassis.get(host))]
+        return kept[:1] or hosts[-1:]
 
     def _routes(self, router: Router) -> Iterator[Step]:
         stated = set()

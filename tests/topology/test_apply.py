@@ -7,21 +7,12 @@ import pytest
 from pyovn.schemas import nb
 from pyovn.topology.rows import own_schema_json
 from pyovn.topology.wanted import LocalClient
-from tests.topology.bed import COMPANY, Bed, file_of
+from tests.topology.bed import COMPANY, ROUTER, WEB, Bed, applied, file_of
 
-WEB = 'switch.web = {subnet = "10.0.0.0/24", vms = ["a", "b"]}\n'
 PUBLIC = 'switch.public = {physical = "physnet", vlan = 7, subnet = "192.0.2.0/24"}\n'
 CONTAINER = (
     "lsp-add web c1 -- set Logical_Switch_Port c1 external_ids:cni-network=n 'addresses=\"02:77:00:00:00:01 10.0.0.4\"'"
 )
-
-
-def applied(text, *lines):
-    bed = Bed()
-    bed.apply(text)
-    if lines:
-        bed.nbctl(*lines)
-    return bed
 
 
 def tenant(name, number):
@@ -65,6 +56,47 @@ def test_vm_keeps_its_mac_address_when_it_is_renumbered_and_nobody_takes_its_add
     assert "10.0.0.2 is needed by both a and b" in bed.refusal(WEB + 'vm.b.address = "10.0.0.2"')
     bed.apply(WEB.replace('"10.0.0.0/24"', '["10.9.0.0/24", "fd00::/64"]'))
     assert bed.port("b").addresses == ("02:00:0a:00:00:03 10.9.0.3 fd00::3",)
+
+
+def test_default_gateway_stays_while_it_is_among_the_hosts():
+    bed = applied('hosts = ["h1", "h2"]\n' + ROUTER)
+    assert bed.apply('hosts = ["h1", "h2", "h3"]\n' + ROUTER) == "No changes.\n"
+    bed.apply('hosts = ["h1", "h3"]\n' + ROUTER)
+    assert [row.chassis_name for row in bed.rows(nb.GatewayChassis).values()] == ["h3"]
+
+
+@pytest.mark.parametrize("address", ["10.0.0.2", "fd00::2"])
+def test_one_stated_address_leaves_the_other_ip_version_alone_and_a_list_is_complete(address):
+    text = WEB.replace('"10.0.0.0/24"', '["10.0.0.0/24", "fd00::/64"]')
+    bed = applied(text)
+    assert bed.apply(text + f'vm.a.address = "{address}"') == "No changes.\n"
+    bed.apply(text + f'vm.a.address = ["{address}"]')
+    fresh = applied(text + f'vm.a.address = "{address}"')
+    assert bed.port("a").addresses[0].split()[1:] == fresh.port("a").addresses[0].split()[1:] == [address]
+
+
+def test_group_has_no_rule_for_a_direction_that_it_does_not_filter():
+    bed = applied(WEB + 'group.i = {vms = ["a"], allow_in = []}\ngroup.o = {vms = ["b"], allow_out = []}')
+    found = {(row.direction, row.match.split()[2]) for row in bed.rows(nb.ACL).values()}
+    assert found == {("to-lport", "@i"), ("from-lport", "@o")}
+
+
+def test_unreachable_southbound_server_costs_only_the_check_of_the_gateways():
+    bed = Bed()
+    done = bed.try_apply(ROUTER, "--yes", "--sb=unix:absent.sock")
+    assert done.status == 0 and "could not check the gateways' names" in done.err and "absent.sock" in done.err
+    assert bed.names(nb.LogicalRouter) == ["r"]
+
+
+def test_undo_is_not_promised_for_the_first_transaction_of_a_database():
+    bed = Bed()
+    bed.nbctl("--all destroy NB_Global")
+    assert "cannot be undone" in bed.apply(WEB) and "pyovn undo last" in bed.apply(ROUTER)
+
+
+@pytest.mark.parametrize(("file", "reason"), [("2.yml", "looks like a number"), ("a b.toml", "must"), ("a", "has no")])
+def test_file_name_that_cannot_be_a_label_is_refused_with_the_reason(file, reason):
+    assert f"cannot label the rows, because it {reason}" in Bed().refusal(WEB, file=file)
 
 
 def test_change_by_hand_is_a_difference_and_a_row_added_by_hand_is_listed():
@@ -234,12 +266,15 @@ def test_older_schema_that_lacks_a_column_is_named(monkeypatch):
     monkeypatch.setattr(bed, "connect", lambda target: Older(bed.database))
     message = bed.refusal('commands = ["ovn-nbctl --tier=1 acl-add web to-lport 1 tcp drop"]\n' + WEB)
     assert "needs the column tier of ACL, which the server's schema 6.1.0 lacks" in message
-    bed.apply(WEB.replace("vms", 'domain = "test", vms'))
+    done = bed.try_apply(WEB.replace("vms", 'domain = "test", vms'), "--yes")
+    assert done.status == 0 and "schema 6.1.0 lacks the option ovn-owned" in done.err
     assert [row.options for row in bed.rows(nb.DNS).values()] == [{}]
 
 
-ROUTER = WEB + 'router.r.switches = ["web"]\nrouter.r.outside = "192.0.2.9/24"\n'
 MISTAKES = {
+    "commands = ['ovn-nbctl create Address_Set name=g_ip4']\n[group.g]": "the address set g_ip4 is needed by both",
+    "group:\n  g:\n    allow_in:\n": "line 3: group.g.allow_in: expected a list, got no value; write [] for",
+    WEB + "vm.a = {address = [], port_security = true}": "vm.a: a has no IP address, so port security would let it",
     WEB + "vm.a.floating = '1.1.1.1'": 'line 2: vm.a.floating: "floating" is not known here; did you mean floating_ip?',
     WEB + "vm.a.floating_ip = '1.1.1.1'": "vm.a.floating_ip: a floating IP needs a router on web",
     WEB + "vm.a.limit_in = '10 MB'": 'vm.a.limit_in: "10 MB" is not a rate such as',

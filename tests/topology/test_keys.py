@@ -1,10 +1,12 @@
 """Packets in the lab show that the keys do what the manual says, for IPv4 and IPv6."""
 
 import re
+from ipaddress import IPv6Address
 
 import pytest
 
 from pyovn.lab import load
+from pyovn.packet.address import link_local, parse_mac
 from pyovn.schemas import nb
 from tests.topology.bed import Bed
 
@@ -119,6 +121,64 @@ def test_lab_and_apply_make_the_same_rows():
     plan = in_lab.try_apply(text, "--diff", "--adopt").out.splitlines()
     assert {line[0] for line in plan[:-1]} == {"="}
     assert len(plan[:-1]) == len(in_lab.rows()) - len(in_lab.rows(nb.NBGlobal))
+
+
+GUARDED = """
+commands = ["ovn-nbctl acl-add a from-lport 900 'ip4.dst == 10.1.0.9' drop"]
+switch.public = { physical = "physnet", subnet = ["203.0.113.0/24", "2001:db8:ff::/64"] }
+switch.a = { subnet = ["10.1.0.0/24", "fd00:1::/64"], vms = ["web", "db", "old"], port_security = true }
+switch.b = { subnet = ["10.2.0.0/24", "fd00:2::/64"], vms = ["far"], port_security = true }
+switch.c = { subnet = ["10.3.0.0/24", "fd00:3::/64"], vms = ["closed", "dual", "only4"], port_security = true }
+router.r = { switches = ["a", "b", "c"], outside = ["203.0.113.10", "2001:db8:ff::10"], snat = false }
+vm.db.floating_ip = ["203.0.113.20", "2001:db8:ff::20"]
+vm.old.address = "10.1.0.9"
+vm.only4.address = "10.3.0.9"
+group.db = { vms = ["db"], allow_in = ["udp/5432 from web, far", "udp/80"] }
+group.closed = { vms = ["closed"], allow_in = [] }
+"""
+
+
+@pytest.fixture(scope="module")
+def guarded():
+    return load(GUARDED)
+
+
+def test_group_opens_nothing_and_lets_replies_in(guarded):
+    web, db, old, closed, dual = (guarded.vms[name] for name in ("web", "db", "old", "closed", "dual"))
+    assert db.ping(web) and not db.ping(old)
+    assert closed.ping(dual) and closed.ping(web) and not dual.ping(closed)
+    assert guarded.must("node1", "pyovn problems") == ""
+
+
+@pytest.mark.parametrize("version", [4, 6])
+def test_provider_network_cannot_forge_an_inner_source(guarded, version):
+    web, db, far = (guarded.vms[name] for name in ("web", "db", "far"))
+    machine = guarded.find("physnet")
+    floating = {4: "203.0.113.20", 6: "2001:db8:ff::20"}[version]
+    forged = web.addresses[version == 6]
+
+    def arrives(sender, port, options=""):
+        frames = db.capture(f"udp.dst == {port}")
+        sender.sh(f"echo hi | nc -u -w1 {options} {floating} {port}")
+        return len(frames) > 0
+
+    assert arrives(machine, 80) and arrives(far, 5432) and not arrives(machine, 5432)
+    guarded.must("physnet", f"ip address add {forged} dev lo")
+    assert not arrives(machine, 5432, f"-s {forged}")
+    # Without the router's policy, the same packet would arrive.
+    guarded.nbctl("lr-policy-add", "r", "32001", f"ip{version}", "allow")
+    guarded.sync()
+    assert arrives(machine, 5432, f"-s {forged}")
+
+
+def test_router_advertisement_passes_all_rules_unless_port_security_forbids_ipv6(guarded):
+    for name, expected in (("dual", 1), ("only4", 0)):
+        sender = guarded.vms[name]
+        source = IPv6Address(link_local(parse_mac(sender.mac)))
+        frames = guarded.vms["closed"].capture("nd_ra")
+        to_all = "eth.dst == 33:33:00:00:00:01 && ip6.dst == ff02::1"
+        sender.send(f"nd_ra && ip.ttl == 255 && ip6.src == {source} && {to_all}")
+        assert len(frames) == expected
 
 
 TUTORIALS = {

@@ -128,8 +128,8 @@ class Guess:
         servers = f"{options.get('dns_server', '')} {options6.get('dns_server') or advertised.get('rdnss', '')}"
         table["dns_servers"] = _one_or_list(re.findall(r"[^{}, ]+", servers))
         table |= self._dns_keys(row, ports)
-        is_secured = [port["port_security"] == port["addresses"] for port in ports]
-        table["port_security"] = any(is_secured) and all(is_secured)
+        secured = {port for port in ports if ports[port].addresses and port["port_security"] == port["addresses"]}
+        table["port_security"] = bool(secured) and len(secured) == len(ports)
         table = _without_empty(table)
         mtu = (options or advertised).get("mtu", "0")
         if (
@@ -141,7 +141,7 @@ class Guess:
         limits = {(rule["direction"], rule["match"]): rule for rule in self._targets(row, "qos_rules")}
         for port, entry in ports.items():
             vm = self._vms[port.name] = {"switch": row.name, "address": _one_or_list(entry.addresses), "mac": entry.mac}
-            if port["port_security"] == port["addresses"] and "port_security" not in table:
+            if port in secured and "port_security" not in table:
                 vm["port_security"] = True
             vm |= _limits(port.name, limits)
             self._vm_at |= {(row.name, address): port.name for address in entry.addresses}
