@@ -565,10 +565,6 @@ _PARTS = (
         "if the module itself is waiting for that lock, as after the deletion of a device that is still a port."
     ),
     Paragraph(
-        "The connections of a subnet's SNAT rule outlast that rule if another rule of the router still has the same "
-        "external address, or if the router has `snat-ct-zone`. OpenFlow cannot flush the connections of a subnet."
-    ),
-    Paragraph(
         "A restart of the Python datapath loses all tracked connections. "
         "Most are picked up again, but those that came from outside through a load balancer can be reset."
     ),

@@ -227,7 +227,7 @@ def test_preview_shows_what_a_deleted_set_closes(net: Network) -> None:
     add_set(net, "admins", "10.0.1.2")
     add_rule(net, "db", "udp && ip4.src != $admins")
     preview = net.sh("node1", "pyovn preview destroy Address_Set admins").out
-    assert "a1" in preview and "db1" in preview and "a2" not in preview
+    assert {"a1", "a2", "db1"} & set(preview.split()) == {"a1", "db1"}
 
 
 # Port security

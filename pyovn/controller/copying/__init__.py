@@ -10,6 +10,6 @@ A router's NAT lives in conntrack, so without copies a move breaks its connectio
 5. Before a planned move, even the youngest connections are copied (`hurry.py`). If gw1 is alive after a move, it hands
    over those that are still left (`handover.py`).
 
-A copy has a *lease*: a short timeout, which its gateway keeps renewing. So a copy that nobody knows of any more, as
-after a restart, ends by itself. Only a gateway of the router can create one. Begin with `copier.py` and `work.py`.
+A copy has a *lease*: a short timeout, which its gateway keeps renewing. So a copy that nobody knows of any more ends by
+itself. Only a gateway of the router can create one. Begin with `copier.py` and `work.py`.
 """

@@ -62,6 +62,11 @@ class Work:
         self._closing: set[int] = set()
         """Those of them whose flows are gone, so that they end when `originals` has caught up."""
         self._leaves_at = NEVER
+        self._is_new = True
+        self._unread: dict[int, bytes] = {}
+        """The ids of the zones in which an earlier process may have left copies, by number. A scan finds these, so that
+        the next snapshot removes those that have ended meanwhile.
+        """
         self._must_write = 0
         """No scan begins before this many records are written, so that it sees the copies that were taken over."""
         self._last_change: Change | None = None
@@ -150,10 +155,14 @@ class Work:
                 self._serve(zone, before, now)
             elif before is not None and before.role.is_active:
                 self._begin_to_leave(zone, now)
+            elif self._is_new and zone.role.needs_copies:
+                self._unread[zone.number] = zone.id
+                self.originals.add(zone.number, ())
             else:
                 self.departures.follow(zone)
-                if zone.number not in self._leaving:
+                if zone.number not in self.originals.lasting:
                     self.receiver.follow(zone, now)
+        self._is_new = False
 
     def _forget(self, zone: Zone) -> None:
         self.departures.cancel(zone.id)
@@ -164,6 +173,7 @@ class Work:
             self.sender.deactivate(zone)
         if zone.number in self.originals.lasting:
             self._stop_leaving(zone.number)
+            self._unread.pop(zone.number, None)
             self.originals.drop(zone.number)
         else:
             self.receiver.forget(zone)
@@ -172,6 +182,7 @@ class Work:
         self.departures.cancel(zone.id)
         if zone.number in self.originals.lasting:
             self._stop_leaving(zone.number)
+            self._unread.pop(zone.number, None)
         elif before is None:
             self.originals.add(zone.number, ())
         else:
@@ -298,7 +309,10 @@ class Work:
             else:
                 self.sender.publish(number, changes)
         for number in first_scanned:
-            self.sender.note_first_scan(number)
+            if number in self._unread:
+                self.receiver.follow(self._zones[self._unread.pop(number)], now, self.originals.drop(number))
+            else:
+                self.sender.note_first_scan(number)
 
     def due(self) -> float:
         streams = min((stream.channel.due() for stream in self._streams.values()), default=NEVER)

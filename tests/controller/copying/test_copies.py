@@ -5,6 +5,7 @@ import json
 import pytest
 
 from pyovn.controller.copying import channel, items
+from pyovn.controller.copying.originals import Originals
 from pyovn.controller.copying.receiver import GRACE_S, LEASE_S, RENEWAL_S, RETRY_S
 from pyovn.controller.gateway.stages import COPIES_S
 from pyovn.schemas import sb
@@ -62,6 +63,22 @@ def test_standby_has_the_same_entries_and_ends_them_with_their_originals():
     traffic.run(3)
     assert len(traffic.established("gw1")) == 1
     assert traffic.established("gw2") == traffic.established("gw1")
+
+
+def test_restarted_standby_removes_the_copies_whose_originals_have_ended_meanwhile():
+    site, traffic, pairs = with_connections()
+    copies = traffic.established("gw2")
+    site.net.stop("gw2", "ovn-controller")
+    for pair in pairs[1:]:
+        pair.client.abort()
+    traffic.run(3)
+    assert copies > traffic.established("gw1")
+
+    site.net.start("gw2", "ovn-controller")
+    traffic.run(5)
+    assert traffic.established("gw2") == traffic.established("gw1") != set()
+    site.net.stop("gw1")
+    assert traffic.survivors(pairs[:1], 10) == pairs[:1]
 
 
 def test_short_connections_are_not_copied():
@@ -307,9 +324,11 @@ def test_gateway_that_is_no_longer_next_drops_its_copies():
     assert traffic.established("gw3") == set()
 
 
-def test_refused_copy_is_added_when_the_entry_in_its_way_has_ended():
-    """After its restart, the standby's controller does not know the earlier copy."""
+def test_refused_copy_is_added_when_the_entry_in_its_way_has_ended(monkeypatch):
+    """The entry in the way is an earlier copy, which the standby is made to overlook after its restart."""
     site, traffic, _ = with_connections(COPY)
+    drop = Originals.drop
+    monkeypatch.setattr(Originals, "drop", lambda originals, zone: list(drop(originals, zone))[:0])
     old = traffic.connect("outside", VIP, 30000)
     traffic.run(LASTING_S)
     site.net.stop("gw2", "ovn-controller")
