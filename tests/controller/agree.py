@@ -136,6 +136,8 @@ PHYSICAL_NETWORK_ONLY = "table=44, priority=160,reg10=0x8000000/0x8000000,"
 """Identifies the flow that sends GARPs and RARPs over the rate limit to the localnet port only. Upstream has no such
 flow.
 """
+FROM_OTHER_GATEWAY = re.compile(r"^priority=200,tun_id=0,in_port=\d+,dl_type=0x88b[56] ")
+"""Identifies the flows that receive the status and the connections of another gateway. Upstream has no such flows."""
 TO_GROUP = re.compile(r"table=44, priority=100,.*reg15=0x8\w{3},")
 
 
@@ -154,7 +156,7 @@ def leeway(recording: dict[str, Any], flows: Iterable[str]) -> set[str]:
     normalized = set()
     sinks = _sinks(recording)
     for flow in flows:
-        if PHYSICAL_NETWORK_ONLY in flow or any(sink in flow for sink in sinks):
+        if PHYSICAL_NETWORK_ONLY in flow or FROM_OTHER_GATEWAY.match(flow) or any(sink in flow for sink in sinks):
             continue
         text = re.sub(r"(->tun_dst,output:\d+),resubmit\(,46\)$", r"\1,resubmit(,45)", LONG_PACKETS.sub("", flow))
         if recording.get("neighbors"):
