@@ -19,7 +19,7 @@ from pyovn.schemas import vswitch as db
 from pyovn.vswitch.commands.flows import purge
 from pyovn.vswitch.datapath import overlap, rounds
 from pyovn.vswitch.datapath.overlap import may_affect
-from pyovn.vswitch.datapath.revalidator import MAX_RULES, MODIFIED, REMOVED, remove
+from pyovn.vswitch.datapath.revalidator import CAREFUL_SHARES, MAX_RULES, MODIFIED, REMOVED, remove
 from pyovn.vswitch.datapath.rounds import MAX_ROUND_S, MIN_LIMIT, refresh
 from pyovn.vswitch.effects import DeviceChanged, OpenDevice
 from pyovn.vswitch.model.changes import FlowChanges
@@ -330,6 +330,25 @@ def test_revalidation_that_takes_long_keeps_all_megaflows():
     board.settle()
     assert len(megaflows(board)) == 500
     assert {megaflow.actions[0].port.name for megaflow in megaflows(board)} == {"p3"}
+
+
+def test_long_sweep_deletes_the_megaflows_of_single_packets_and_keeps_the_busy_ones():
+    board = board_with_megaflows(2000)
+    busy_ports = range(0, 2000, 100)
+    for port in busy_ports:
+        board.send("p1", udp("10.0.0.1", "10.0.0.2", port, 2))
+    refresh(board.switch.ofproto, board.now)
+    board.steps_per_share(10)
+
+    translations = TRANSLATIONS.count
+    board.add("table=1,priority=40000,metadata=7,udp actions=move:udp_src->reg0[0..15],3")
+    assert TRANSLATIONS.count - translations <= CAREFUL_SHARES * 10 + len(busy_ports)
+
+    misses = board.switch.ofproto.misses
+    for port in busy_ports:
+        frame = udp("10.0.0.1", "10.0.0.2", port, 2)
+        assert board.send("p1", frame) == [("p3", frame)]
+    assert board.switch.ofproto.misses == misses
 
 
 @pytest.mark.parametrize("name", ["p1", "p2"])

@@ -84,6 +84,8 @@ class Rounds:
     sweep: Iterator[Megaflow | None] | None = None
     """The megaflows that the current revalidation after a change has not visited yet."""
     sweep_version: int = 0
+    sweep_shares: int = 0
+    """How many shares of time the current sweep has had."""
     removal: Iterator[Megaflow | None] | None = None
     """Likewise for the deletion of obsolete megaflows."""
     max_idle_s: float = 10.0
