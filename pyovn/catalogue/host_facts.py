@@ -169,7 +169,7 @@ class RecoveringUplink(_Fact, frozen=True):
 
 
 class AwaitedCopies(_Fact, frozen=True):
-    """A gateway yields until it has copies of its routers' connections."""
+    """A gateway yields until it has heard from the others, and has copies of its routers' connections."""
 
 
 class StandbyWithoutCopies(_Fact, frozen=True):

@@ -121,8 +121,8 @@ def _hand_over(machine: Controller, words: Sequence[str]) -> str:
     seconds = whole_number(words[0], -1)
     if seconds not in range(MAX_HAND_OVER_S + 1):
         raise CommandError(f"{words[0]}: not a number of seconds from 0 to {MAX_HAND_OVER_S}")
-    if seconds and not machine.gateway.may_be_replaced:
-        raise CommandError("this host cannot yield to any other gateway")
+    if seconds and not machine.gateway.can_hand_over:
+        raise CommandError("this host has no gateway that it can yield to, or one that would not follow")
     machine.hand_over(seconds)
     return ""
 

@@ -79,6 +79,7 @@ class Control:
         self.switch = named.get("ovs-vswitchd")
         self.daemons = list(named.values())
         self._saved = Path(place.run, "saved-flows")
+        self._keeps_routers = False
 
     def _vsctl(self, *words: str, timeout_s: int = VSCTL_TIMEOUT_S) -> str:
         return commands.run(
@@ -173,7 +174,7 @@ class Control:
 
         if not self.switch or not service.pid_of(self.switch):
             raise ServiceError("ovs-vswitchd is not running")
-        handover = None if directory else standby.plan(self.switch, self.settings["db-sock"])
+        handover = None if directory or self._keeps_routers else standby.plan(self.switch, self.settings["db-sock"])
         say("Saving flows.")
         describe = partial(service.ask, self.switch, "bridge/dump-flows", patience_s=saved_flows.PATIENCE_S)
         saved_flows.save(self.place.run, Path(directory or self._saved), describe)
@@ -187,7 +188,10 @@ class Control:
         """
         if not self.switch or not service.pid_of(self.switch):
             raise ServiceError("ovs-vswitchd is not running")
-        if standby.drain():
+        outcome = standby.drain()
+        if outcome is standby.Drain.REFUSED:
+            return
+        if outcome is standby.Drain.DONE:
             standby.say_how_long()
         elif handover := standby.begin(self.switch, standby.plan(self.switch, self.settings["db-sock"])):
             standby.confirm(self.switch, handover, self.settings["db-sock"])
@@ -224,7 +228,7 @@ class Control:
                     closing(service.Preloaded(switch, is_supervised=bool(self.settings["supervised"])))
                 )
                 preloaded.await_loaded()
-            stack.enter_context(standby.drained(switch))
+            self._keeps_routers = stack.enter_context(standby.drained(switch)) is standby.Drain.REFUSED
             had_saved_flows = self._saved.exists()
             self._save_for_restart()
             with uninterrupted():

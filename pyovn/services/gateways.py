@@ -11,16 +11,17 @@ from functools import cached_property
 from pyovn.catalogue.gateway_state import GatewayState
 from pyovn.command_io.local_system import LocalSystem
 from pyovn.commands.drain import await_move
-from pyovn.commands.gateway_wait import states
+from pyovn.commands.gateway_wait import missing_copies, states
 from pyovn.commands.undrain import is_steady
 from pyovn.core.management import HAND_OVER
 from pyovn.diagnostics.tools.doctor.node import SWITCH, Node
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
+from pyovn.diagnostics.tools.doctor.yielding import read_state
 from pyovn.logical.hosts import GATEWAY_TYPES, Member, by_preference
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.vswitch_settings import PortIds
 
-__all__ = ["CannotCheck", "Gateways", "await_return", "drain_for", "limit_drain"]
+__all__ = ["CannotCheck", "Gateways", "await_return", "drain_for", "lacking_copies", "limit_drain"]
 
 TIMEOUT_S = 5
 REPLY_S = 30
@@ -35,16 +36,26 @@ def limit_drain(seconds: int) -> bool:
     return False
 
 
-def drain_for(seconds: int, timeout_s: int) -> bool:
-    """Drain this gateway for `seconds` after the move; returns whether it has yielded within the time-out."""
+def lacking_copies() -> int:
+    """The number of connections whose copies do not fit the standbys."""
+    with suppress(CannotCheck), closing(LocalSystem(REPLY_S)) as system:
+        return missing_copies(read_state(system))
+    return 0
+
+
+def drain_for(seconds: int, timeout_s: int) -> GatewayState | None:
+    """Drain this gateway for `seconds` after the move, unless it does not yield within the time-out.
+
+    Returns its last state; None if its ovn-controller is not able to drain it.
+    """
     if not limit_drain(timeout_s + seconds):
-        return False
+        return None
     state = None
     with suppress(CannotCheck), closing(LocalSystem(REPLY_S)) as system:
         state = await_move(system, timeout_s, _has_let_go)
     has_yielded = state is not None and state.is_yielding
     limit_drain(seconds if has_yielded else 0)
-    return has_yielded
+    return state
 
 
 def _has_let_go(state: GatewayState) -> bool:

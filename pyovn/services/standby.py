@@ -4,9 +4,9 @@ Otherwise it would take its routers back between the two restarts of an upgrade,
 controller.
 
 If it can, the old ovn-controller drains the gateway before the restart, so that the connections move with the routers.
-Otherwise the new switch lets its BFD sessions claim to be down (`bfd/standby`). That depends neither on the release of
-the old daemons, nor on the daemons of other hosts. Both end after a time limit, or when another gateway fails, so no
-command here has to complete.
+If it finds a standby unfit, the gateway keeps its routers. If it cannot tell, the new switch lets its BFD sessions
+claim to be down (`bfd/standby`). That depends neither on the release of the old daemons, nor on the daemons of other
+hosts. Both end after a time limit, or when another gateway fails, so no command here has to complete.
 """
 
 from __future__ import annotations
@@ -16,10 +16,12 @@ import re
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from enum import Enum, auto
 from pathlib import Path
 from typing import NamedTuple
 
 from pyovn.cli.services.daemon import Daemon
+from pyovn.core.listing import counted
 from pyovn.core.management import FLOWS_INSTALLED, FLOWS_STATUS, NOT_ON_STANDBY, STANDBY
 from pyovn.core.role import reach_packages
 from pyovn.services import service
@@ -51,24 +53,52 @@ class Handover(NamedTuple):
     """The logical ports that they must claim."""
 
 
-def drain(seconds: int = UNTIL_RESTART_S) -> bool:
-    """Move the routers and their connections to the standbys for a time; returns whether that has worked."""
+class Drain(Enum):
+    DONE = auto()
+    REFUSED = auto()
+    """The routers are better off here."""
+    UNAVAILABLE = auto()
+    """An ovn-controller lacks the means, so only the switch can hand over."""
+
+
+def drain(seconds: int = UNTIL_RESTART_S) -> Drain:
+    """Move the routers and their connections to the standbys for a time."""
     reach_packages()
     from pyovn.services.gateways import drain_for
 
-    return drain_for(seconds, DRAIN_S)
+    state = drain_for(seconds, DRAIN_S)
+    if state is None:
+        return Drain.UNAVAILABLE
+    if state.is_yielding:
+        return Drain.DONE
+    if state.ports:
+        obstacles = sorted({port.obstacle for port in state.ports} - {""})
+        warn(f"This gateway keeps its routers: {'; '.join(obstacles) or 'no standby has become ready'}.")
+    return Drain.REFUSED
+
+
+def _drain_for_restart() -> Drain:
+    """A move breaks the connections that have no copy, while the kernel keeps them through a restart."""
+    reach_packages()
+    from pyovn.services.gateways import lacking_copies
+
+    if missing := lacking_copies():
+        warn(f"This gateway keeps its routers: the standbys have no room for {counted(missing, 'connection')}.")
+        return Drain.REFUSED
+    return drain(UNTIL_READY_S)
 
 
 @contextmanager
-def drained(switch: Daemon) -> Iterator[None]:
+def drained(switch: Daemon) -> Iterator[Drain]:
     """If possible, keep the gateway drained during the block, and then until its ovn-controller restarts."""
-    if not drain(UNTIL_READY_S):
-        yield
+    outcome = _drain_for_restart()
+    if outcome is not Drain.DONE:
+        yield outcome
         return
     from pyovn.services.gateways import limit_drain
 
     try:
-        yield
+        yield outcome
     except ServiceError:
         limit_drain(0)
         raise

@@ -23,6 +23,8 @@ from pyovn.openflow.message import PacketOut
 from pyovn.query import Engine
 
 QUESTION_INTERVAL_S = 0.5
+ANSWER_S = 2 * QUESTION_INTERVAL_S
+"""A partner that is in reach and not busy answers within this time, even if a question is lost."""
 SILENCE_S = 2.0
 """A partner that has not answered for this long is silent."""
 GREETING_S = 5.0

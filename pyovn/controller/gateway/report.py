@@ -16,7 +16,6 @@ from pyovn.controller.gateway.status import Uplink
 from pyovn.controller.gateway.succession import failure_of, name_of, obstacle_of
 from pyovn.controller.gateway.uplinks import cards_of
 from pyovn.controller.host.chassis import chassis_ref
-from pyovn.controller.host.patch import bridge_of
 from pyovn.controller.host.settings import asks_for_copies, is_on
 from pyovn.logical.hosts import GATEWAY_TYPES
 from pyovn.query import Engine
@@ -35,6 +34,9 @@ class Trouble(NamedTuple):
     """The uplinks that have returned, but are not yet stable."""
     obstacle: str = ""
     awaits_copies: bool = False
+    awaits_partners: bool = False
+    bridgeless: frozenset[str] = frozenset()
+    """The networks that have failed for lack of a bridge."""
 
 
 def copying_findings(db: Engine) -> Iterator[Finding]:
@@ -78,7 +80,7 @@ def _reasons_to_yield(db: Engine, trouble: Trouble) -> Iterator[Finding]:
     if trouble.is_drained:
         yield Finding("this gateway is drained, and has yielded its ports", host_facts.DrainedGateway())
     for uplink in trouble.failed:
-        has_bridge = bridge_of(db, uplink.network) is not None
+        has_bridge = uplink.network not in trouble.bridgeless
         failure = failure_of(uplink) if has_bridge else f"the physical network {uplink.network} has no bridge"
         sentence = f"this gateway has yielded its ports, because {failure}; {STAYS_DEAD}"
         yield _of_uplink(db, sentence, uplink)
@@ -87,6 +89,9 @@ def _reasons_to_yield(db: Engine, trouble: Trouble) -> Iterator[Finding]:
         yield Finding(sentence, host_facts.RecoveringUplink())
     if trouble.awaits_copies:
         sentence = "this gateway has yielded its ports until it has copies of their connections"
+        yield Finding(sentence, host_facts.AwaitedCopies())
+    elif trouble.awaits_partners:
+        sentence = "this gateway has yielded its ports until it has heard from the other gateways"
         yield Finding(sentence, host_facts.AwaitedCopies())
     elif not (trouble.is_drained or trouble.failed or trouble.recovering):
         sentence = "this gateway has yielded its ports until its uplinks have proved stable"

@@ -7,7 +7,7 @@ A gateway tells its successors that it intends to yield, and waits for their ans
 each other, at least one of them learns that, and the one whose name sorts first goes ahead.
 
 The planned moves wait for the copies of connections: a drain until the successors have them, and a return until this
-gateway has them. A failure never waits.
+gateway has them. A failure never waits, and neither does a return while nobody serves the ports.
 """
 
 from __future__ import annotations
@@ -66,6 +66,8 @@ class Situation(NamedTuple):
     """Whether a successor that may have the ports has given no sign of life yet."""
     is_unprepared: bool = False
     """Whether the gateway lacks copies, or does not know yet how it compares with a living successor."""
+    is_unserved: bool = False
+    """Whether a successor has had the time to answer, but has neither done so nor claimed any of the ports."""
 
 
 def _should_serve(now: Situation) -> bool:
@@ -111,6 +113,7 @@ STEPS: dict[Stage, tuple[Step, ...]] = {
         (lambda now: now.has_obstacle, Stage.SERVES),
         (lambda now: now.has_reason, Stage.YIELDS),
         (_is_ready, Stage.SERVES),
+        (lambda now: now.is_unserved, Stage.SERVES),
         (is_overdue, Stage.SERVES),
     ),
 }

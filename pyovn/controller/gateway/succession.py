@@ -111,6 +111,31 @@ AWAITED = each((SUCCESSORS, _awaited))
 """The successors of which nothing is known yet."""
 
 
+def _next_standby(db: Engine, duty: Duty) -> str | None:
+    """The successor, unless that is a preferred gateway, which has the ports in any case."""
+    successor = successor_of(db, duty)
+    return successor if successor in _standbys(db, duty) else None
+
+
+def _next(db: Engine, duty: Duty) -> Iterator[str]:
+    if standby := _next_standby(db, duty):
+        yield standby
+
+
+NEXT_STANDBYS = each((DUTIES, _next))
+"""The gateways that get ports because this one yields."""
+
+
+def _unresponsive(db: Engine, duty: Duty) -> Iterator[str]:
+    standby = _next_standby(db, duty)
+    if standby and _partner(db, standby).status is None and set(HOLDERS(db, duty)) <= {"", chassis_ref(db)}:
+        yield standby
+
+
+UNRESPONSIVE = each((DUTIES, _unresponsive))
+"""Those of them that do not answer, and have claimed none of the ports of a duty."""
+
+
 def _gains(db: Engine, duty: Duty) -> Iterator[Uplink]:
     failed = [uplink for uplink in own_state(db).failed if uplink.network in duty.networks]
     if not failed:

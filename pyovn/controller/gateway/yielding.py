@@ -9,19 +9,22 @@ import logging
 from typing import NamedTuple, Protocol
 
 from pyovn.controller.binding.ha import SESSIONS, PeerState, is_heard, is_yielding, peer_state
+from pyovn.controller.copying.zones import copies_connections
 from pyovn.controller.facts import COPYING, GATEWAY, Copying, LastingOutage, Yielding, process, store
 from pyovn.controller.gateway.causes import Causes
 from pyovn.controller.gateway.duties import DUTIES
-from pyovn.controller.gateway.exchange import SILENCE_S, Exchange, Partner
+from pyovn.controller.gateway.exchange import ANSWER_S, SILENCE_S, Exchange, Partner
 from pyovn.controller.gateway.report import Trouble
 from pyovn.controller.gateway.stages import COPIES_S, REUNION_S, YIELDING, Situation, Stage, is_overdue, next_stage
 from pyovn.controller.gateway.status import MAX_UNREACHED, Health, Stance, Status, Uplink, checksum
 from pyovn.controller.gateway.succession import (
     AWAITED,
+    NEXT_STANDBYS,
     OBEYING,
     OBSTACLES,
     OWN,
     SUCCESSORS,
+    UNRESPONSIVE,
     Own,
     has_claimed,
     name_of,
@@ -30,6 +33,7 @@ from pyovn.controller.gateway.succession import (
 )
 from pyovn.controller.gateway.uplinks import Uplinks
 from pyovn.controller.host.grace import is_uncompiled
+from pyovn.controller.host.patch import bridge_of
 from pyovn.controller.host.settings import chassis_name, is_on, may_yield, wants_copies
 from pyovn.core.machine import NEVER
 from pyovn.core.value import replace
@@ -98,8 +102,11 @@ class Gateway:
         self._entered_at = 0.0
         self._was_last = False
         """Whether all partners seemed to be off when this gateway was cut off. It then need not wait for them."""
+        self._answers_by = 0.0
+        """The time by which the partners can have answered, after this gateway was out of their reach."""
         self.has_flows = False
         """Whether the switch has had all flows in its present session."""
+        self._had_flows = False
         self.restarts_until = 0.0
         """Until this time, the gateway yields for a restart of its daemons, as in a drain."""
 
@@ -133,6 +140,9 @@ class Gateway:
         """Bring the facts up to date; returns the frames to send."""
         db = self._db
         self._database.note(now, holds=has_database)
+        if not self._had_flows:
+            self._answers_by = now + ANSWER_S
+        self._had_flows = self.has_flows
         if self._stage is Stage.IDLE and not self._is_needed(now):
             return []
 
@@ -156,8 +166,10 @@ class Gateway:
 
     def due(self, now: float) -> float:
         """The next timer. A gateway in trouble keeps asking its partners, so its longer waits need none."""
-        reunion = self._entered_at + REUNION_S if self._stage is Stage.RETURNS else NEVER
-        return min((at for at in (self.uplinks.due(now), self.exchange.due(), reunion) if at > now), default=NEVER)
+        timers = [self.uplinks.due(now), self.exchange.due()]
+        if self._stage is Stage.RETURNS:
+            timers += [self._entered_at + REUNION_S, self._answers_by]
+        return min((at for at in timers if at > now), default=NEVER)
 
     def is_in_maintenance(self, now: float) -> bool:
         """Whether the gateway is drained, or has handed over for a restart."""
@@ -185,6 +197,9 @@ class Gateway:
             log.info("this gateway no longer yields its ports")
         if stage is Stage.CUT_OFF:
             self._was_last = self._is_last
+        if self._stage is Stage.CUT_OFF and now > self._answers_by + REUNION_S:
+            # The flows have been there for long, so it was the network that kept the partners out of reach.
+            self._answers_by = now + REUNION_S
         self._stage = stage
         self._entered_at = now
 
@@ -208,6 +223,7 @@ class Gateway:
             is_agreed=all(map(self._agrees, db.items(SUCCESSORS))),
             misses_partner=bool(db.items(AWAITED)) and not self._was_last,
             is_unprepared=self._stage is Stage.RETURNS and self._is_unprepared,
+            is_unserved=self._stage is Stage.RETURNS and now >= self._answers_by and bool(db.items(UNRESPONSIVE)),
         )
 
     @property
@@ -228,6 +244,12 @@ class Gateway:
         return may_yield(db) and (bool(db.items(OBEYING)) or is_uncompiled(db))
 
     @property
+    def can_hand_over(self) -> bool:
+        """Whether the gateways that would get this host's ports all seem to obey the signal."""
+        db = self._db
+        return self.may_be_replaced and set(db.items(NEXT_STANDBYS)) <= set(db.items(OBEYING))
+
+    @property
     def _is_last(self) -> bool:
         """Whether no partner has a port or has been reached lately. A new process knows only the former."""
         db = self._db
@@ -244,6 +266,10 @@ class Gateway:
 
     @property
     def _owes_copies(self) -> bool:
+        copying = self._db.get(Copying, COPYING)
+        if copying and copying.short_heirs and not self._is_drained:
+            # A restart cannot wait until somebody makes room.
+            return False
         return self._copies_connections and self._copies.owes_copies
 
     @property
@@ -313,11 +339,14 @@ class Gateway:
         return Trouble(self._is_drained, failed, obstacle=min(db.items(OBSTACLES), default=""))
 
     def _reasons_to_yield(self, failed: tuple[Uplink, ...], now: float) -> Trouble | None:
-        has_failure = self._causes.exist(now)
-        has_lasting_reason = self._is_drained or has_failure
-        if not has_lasting_reason and (now < self.restarts_until or not self._db.items(DUTIES)):
+        db = self._db
+        if self._is_drained or self._causes.exist(now):
+            dead = {uplink.network for uplink in failed}
+            recovering = tuple(uplink for uplink in sorted(self._causes.stable_at) if uplink.network not in dead)
+            bridgeless = frozenset(network for network in dead if bridge_of(db, network) is None)
+            return Trouble(self._is_drained, failed, recovering, bridgeless=bridgeless)
+        if now < self.restarts_until or not db.items(DUTIES):
             return None
-        dead = {uplink.network for uplink in failed}
-        recovering = tuple(uplink for uplink in sorted(self._causes.stable_at) if uplink.network not in dead)
-        awaits_copies = not has_lasting_reason and self._copies_connections
-        return Trouble(self._is_drained, failed if has_lasting_reason else (), recovering, awaits_copies=awaits_copies)
+        has_source = any(copies_connections(db, chassis) for chassis in db.items(NEXT_STANDBYS))
+        awaits_copies = self._stage is Stage.RETURNS and self._copies_connections and has_source
+        return Trouble(is_drained=False, failed=(), awaits_copies=awaits_copies, awaits_partners=not awaits_copies)

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from pyovn.lab import Failed
+from tests.controller.copying.traffic import Traffic
 from tests.controller.gateway.site import COPY, DRAIN, EAST_WEST, HAIRPIN, INBOUND, OUT, OWN_OUT, Site
 
 pytestmark = pytest.mark.ci_only
@@ -75,6 +76,26 @@ def test_handover_is_refused_for_a_bad_time_and_on_a_host_that_is_no_gateway():
         assert site.net.sh(host, f"ovn-appctl -t ovn-controller gateway-hand-over {seconds}").status == 2
     site.net.wait(1)
     assert site.holder() == "gw1"
+
+
+def test_handover_is_refused_at_once_if_the_next_gateway_runs_upstreams_controller():
+    site = Site(hosts=("c1", "gw1", "gw2", "gw3"))
+    site.net.stop("gw2", "ovn-controller")
+    site.net.must("c1", "ovn-sbctl remove Chassis gw2 other_config is-pyovn")
+    site.net.wait(1)
+    assert site.net.sh("gw1", "ovn-appctl -t ovn-controller gateway-hand-over 20").status == 2
+
+
+def test_handover_does_not_wait_for_copies_that_do_not_fit():
+    site = Site()
+    traffic = Traffic(site)
+    site.net.must("gw2", "ovs-appctl dpctl/ct-set-maxconns 1")
+    traffic.connect("far", "172.16.0.1")
+    traffic.run(3)
+    assert "has no room" in site.log("gw1")
+    site.net.must("gw1", "ovn-appctl -t ovn-controller gateway-hand-over 20")
+    site.net.wait(1)
+    assert site.holder() == "gw2"
 
 
 def test_last_gateway_refuses_and_yields_later():

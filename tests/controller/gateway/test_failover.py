@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from pyovn.controller.gateway.exchange import PATIENCE_S
+from pyovn.controller.gateway.exchange import ANSWER_S, PATIENCE_S
 from pyovn.controller.gateway.stages import REUNION_S
 from pyovn.schemas import sb
 from tests.controller.gateway.site import (
@@ -236,6 +236,7 @@ def test_gateway_without_a_bridge_mapping_leaves_the_router_to_its_standby(setti
     site.set(f"ovn-bridge-mappings={mappings}", "gw1")
     site.net.wait(35)
     assert site.holder() == "gw1"
+    assert "no carrier" not in site.log("gw1")
 
 
 def test_gateway_needs_only_one_segment_of_a_switch():
@@ -278,6 +279,28 @@ def test_last_gateway_waits_only_for_a_partner_that_may_have_its_ports(event, pa
         return site.lost(10, repair, OUT)[0]
 
     assert outage_s(COPY) <= outage_s("ovn-copy-connections=false") + wait_s + MOVE_S
+
+
+@pytest.mark.parametrize(("event", "wait_s"), [("boot", 0), ("restart of the switch", 0), ("reconnection", REUNION_S)])
+def test_gateway_does_not_wait_for_a_hung_standby_that_has_claimed_nothing(event, wait_s):
+    def outage_s(*settings):
+        site = Site(*settings, db1="c1")
+        net = site.net
+        site.add_second_router("gw2", "gw1")
+        net.nodes["gw2"].ovn_controller.freeze()
+        fail, repair = {
+            "boot": (partial(net.stop, "gw1"), partial(net.start, "gw1")),
+            "restart of the switch": (
+                partial(net.stop, "gw1", "ovs-vswitchd"),
+                partial(net.start, "gw1", "ovs-vswitchd"),
+            ),
+            "reconnection": (partial(net.cable, "gw1", "down"), partial(net.cable, "gw1", "up")),
+        }[event]
+        fail()
+        net.wait(4)
+        return site.lost(8, repair, OUT)[0]
+
+    assert outage_s() <= outage_s("ovn-copy-connections=false") + wait_s + ANSWER_S
 
 
 def test_gateway_does_not_yield_to_a_stopped_controller():
