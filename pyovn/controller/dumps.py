@@ -5,14 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.binding.local_datapaths import (
-    datapath_key,
-    datapath_name,
-    is_local,
-    local_datapaths,
-    peer_of,
-    port_ref,
-)
+from pyovn.controller.binding.links import peer_of, port_ref
+from pyovn.controller.binding.local_datapaths import datapath_key, datapath_name, is_local, local_datapaths
 from pyovn.controller.host.interfaces import INTERFACES, interface_of
 from pyovn.controller.host.settings import chassis_name
 from pyovn.controller.lflow.names import is_switch, needs_flows_for

@@ -21,7 +21,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import chain, count
 
-from pyovn.controller.binding.local_datapaths import LINKS, is_local, local_datapaths, local_members, peer_of
+from pyovn.controller.binding.links import LINKS, peer_of
+from pyovn.controller.binding.local_datapaths import is_local, local_datapaths, local_members
 from pyovn.controller.binding.ports import VIF, is_here
 from pyovn.controller.facts import Fact, Postponed
 from pyovn.controller.host.interfaces import INTERFACES

@@ -10,15 +10,8 @@ from collections.abc import Hashable, Iterator
 from functools import cache
 from typing import NamedTuple
 
-from pyovn.controller.binding.local_datapaths import (
-    LINKS,
-    LOCAL,
-    PEERED,
-    datapath_key,
-    is_local,
-    local_members,
-    peer_of,
-)
+from pyovn.controller.binding.links import LINKS, PEERED, peer_of
+from pyovn.controller.binding.local_datapaths import LOCAL, datapath_key, is_local, local_members
 from pyovn.controller.binding.ports import PINNED, VIF, is_here
 from pyovn.controller.facts import Process
 from pyovn.controller.host.chassis import chassis_ref

@@ -14,7 +14,8 @@ from pyovn.catalogue.releases import release_of, unsupported_northd
 from pyovn.catalogue.reports import KEYS as REPORT_KEYS
 from pyovn.catalogue.reports import RETIRED_KEYS, Report, encode, report_of
 from pyovn.controller.binding.ha import BFD_DOWN, sessions_of
-from pyovn.controller.binding.local_datapaths import datapath_name, is_local, port_ref
+from pyovn.controller.binding.links import port_ref
+from pyovn.controller.binding.local_datapaths import datapath_name, is_local
 from pyovn.controller.binding.ports import VIF, is_here, place_here
 from pyovn.controller.evpn.switches import SWITCHES, config_of, local_address, parse_local_address
 from pyovn.controller.evpn.tunnels import udp_port

@@ -11,7 +11,8 @@ from collections.abc import Iterator
 from itertools import product
 from typing import NamedTuple
 
-from pyovn.controller.binding.local_datapaths import gateway_of, is_local, peer_of, port_ref
+from pyovn.controller.binding.links import gateway_of, peer_of, port_ref
+from pyovn.controller.binding.local_datapaths import is_local
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.interfaces import interface_of

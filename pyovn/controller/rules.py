@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.controller.binding.duties import PARTNERS
 from pyovn.controller.copying.copier import stream_rules
 from pyovn.controller.evpn.flows import broadcast_rules, ip_rules, mac_rules, vtep_rules
 from pyovn.controller.evpn.vteps import IPS, MACS, REACHABLE, VTEPS
 from pyovn.controller.facts import Process
-from pyovn.controller.gateway.duties import PARTNERS
 from pyovn.controller.gateway.exchange import status_rules
 from pyovn.controller.gateway.probes import answer_rules
 from pyovn.controller.host.interfaces import TUNNEL_PORTS

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from pyovn.controller.binding.ha import has_yielded, is_alive
 from pyovn.controller.binding.ports import Binding
 from pyovn.controller.facts import Contested, Fact
-from pyovn.controller.gateway.settings import is_in_use
+from pyovn.controller.host.settings import is_in_use
 from pyovn.controller.ofctrl.installed import OpenFlowSession
 from pyovn.core.machine import NEVER
 from pyovn.logical.hosts import GATEWAY_TYPES

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import chain
 
+from pyovn.controller.binding.links import LINKS, peer_of, port_ref
 from pyovn.controller.binding.ports import VIF, is_seed, serves
 from pyovn.controller.facts import Process, is_copied
 from pyovn.controller.host.interfaces import INTERFACES
@@ -31,27 +32,6 @@ def _needs_no_interface(row: sb.PortBinding) -> bool:
 
 SEEDS = index((INTERFACES, _plugged_seed), (some(sb.PortBinding, _needs_no_interface), _seed))
 """The datapaths with a port on this host, all under the index key "here"."""
-
-PEERED = ("patch", "l3gateway")
-
-
-def is_peered(row: sb.PortBinding) -> bool:
-    """Whether the port is of a type that links two datapaths."""
-    return row.type in PEERED
-
-
-@query
-def port_ref(db: Engine, logical_port: str) -> str | None:
-    """The Port_Binding of a logical port."""
-    return next(iter(db.find(sb.PortBinding, "logical_port", logical_port)), None)
-
-
-@query
-def peer_of(db: Engine, ref: str) -> str | None:
-    """The Port_Binding at the other end of a patch or l3gateway port."""
-    row = db.get(sb.PortBinding, ref)
-    name = row.options.get(PortOptions.peer) if row and is_peered(row) else None
-    return port_ref(db, name) if name else None
 
 
 @query
@@ -81,23 +61,6 @@ def leads_on(db: Engine, ref: str) -> bool:
     if is_inward or PortOptions.always_redirect(gateway.options):
         return serves(db, gateway.uuid)
     return True
-
-
-def gateway_of(db: Engine, row: sb.PortBinding) -> str | None:
-    """The Port_Binding that says where a router port's gateway is bound: the port itself or its chassisredirect port.
-
-    None without a gateway.
-    """
-    return row.uuid if row.type == "l3gateway" else port_ref(db, PortOptions.chassis_redirect_port(row.options))
-
-
-def _link(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    if row := db.get(sb.PortBinding, ref):
-        yield row.datapath, ref
-
-
-LINKS = index((some(sb.PortBinding, is_peered), _link))
-"""The ports that link datapaths, by datapath."""
 
 
 @query

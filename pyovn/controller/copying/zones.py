@@ -6,11 +6,12 @@ from collections.abc import Iterator
 from hashlib import blake2b
 from typing import NamedTuple
 
+from pyovn.controller.binding.duties import PARTNERS, SHARED_PORTS, Duty, attachments, duty_of
 from pyovn.controller.binding.ha import is_alive, is_available, is_yielding
-from pyovn.controller.binding.local_datapaths import datapath_name, peer_of
+from pyovn.controller.binding.links import peer_of
+from pyovn.controller.binding.local_datapaths import datapath_name
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.facts import COPYING, zone_number
-from pyovn.controller.gateway.duties import PARTNERS, SHARED_PORTS, Duty, attachments, duty_of
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.ct_zones import GIVEN, LIMITS, SHARED
 from pyovn.controller.host.settings import wants_copies

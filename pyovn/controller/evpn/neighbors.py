@@ -12,7 +12,8 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.binding.local_datapaths import PEERED, datapath_key, gateway_of, peer_of
+from pyovn.controller.binding.links import PEERED, gateway_of, peer_of
+from pyovn.controller.binding.local_datapaths import datapath_key
 from pyovn.controller.binding.ports import VIF, is_main
 from pyovn.controller.evpn.switches import SWITCHES, config_of, switch_of
 from pyovn.logical.hosts import listed

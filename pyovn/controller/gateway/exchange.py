@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import NamedTuple
 
+from pyovn.controller.binding.duties import PARTNERS
 from pyovn.controller.facts import store
-from pyovn.controller.gateway.duties import PARTNERS
 from pyovn.controller.gateway.status import ETHERTYPE, Message, Status, build, parse
 from pyovn.controller.gateway.tunnel_frames import arrival_rules, send_to, sender_of
 from pyovn.controller.pinctrl.request import Request

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from hashlib import blake2b
 from typing import NamedTuple
 
-from pyovn.controller.gateway.duties import LOCALNETS, SHARED_PORTS, attachments, duty_of, network_of
+from pyovn.controller.binding.duties import LOCALNETS, SHARED_PORTS, attachments, duty_of, network_of
 from pyovn.controller.gateway.settings import NextHop, next_hops
 from pyovn.controller.gateway.status import Health
 from pyovn.controller.host.settings import chassis_name

@@ -7,11 +7,11 @@ from typing import NamedTuple
 
 from pyovn.catalogue import host_facts
 from pyovn.catalogue.gateway_state import CopyingState, Finding, GatewayState, StayingPort
+from pyovn.controller.binding.duties import duty_of
 from pyovn.controller.binding.ha import is_yielding, members_of
 from pyovn.controller.binding.ports import PINNED, VIF, is_here
 from pyovn.controller.copying.zones import UNPREPARED_HEIRS
 from pyovn.controller.facts import COPYING, GATEWAY, Copying
-from pyovn.controller.gateway.duties import duty_of
 from pyovn.controller.gateway.status import Uplink
 from pyovn.controller.gateway.succession import failure_of, name_of, obstacle_of
 from pyovn.controller.gateway.uplinks import cards_of

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.catalogue.hosts import runs_pyovn
+from pyovn.controller.binding.duties import DUTIES, HOLDERS, PARTNERS, Duty
 from pyovn.controller.binding.ha import has_yielded, is_alive, is_available, is_heard, is_yielding
-from pyovn.controller.gateway.duties import DUTIES, HOLDERS, PARTNERS, Duty
 from pyovn.controller.gateway.exchange import Contact, Partner
 from pyovn.controller.gateway.status import Health, Status, Uplink, checksum
 from pyovn.controller.host.chassis import chassis_ref

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.controller.gateway.duties import PARTNERS
+from pyovn.controller.binding.duties import PARTNERS
 from pyovn.controller.host.interfaces import TUNNELS_TO
 from pyovn.controller.physical.tunnels import tunnel_to
 from pyovn.controller.pinctrl.request import Request

@@ -6,7 +6,15 @@ from collections import deque
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.gateway.duties import BRIDGELESS, NETWORKS
+from pyovn.controller.binding.duties import (
+    LOCALNETS,
+    NETWORKS,
+    SHARED_PORTS,
+    attachments,
+    duty_of,
+    network_of,
+    router_port_of,
+)
 from pyovn.controller.gateway.probes import Probe, is_from_own_router, plugs_of, source_mac
 from pyovn.controller.gateway.settings import NextHop, next_hops
 from pyovn.controller.gateway.status import Health, Uplink
@@ -15,8 +23,8 @@ from pyovn.controller.host.settings import bridge_mappings, is_on, may_yield
 from pyovn.controller.pinctrl.request import Request
 from pyovn.core.machine import NEVER
 from pyovn.openflow.message import PacketOut
-from pyovn.query import Engine, index, query, some
-from pyovn.schemas import vswitch
+from pyovn.query import Engine, each, index, query, some
+from pyovn.schemas import sb, vswitch
 from pyovn.schemas.vswitch_settings import HostIds
 
 BLIP_S = 0.5
@@ -72,6 +80,27 @@ def has_carrier(db: Engine, network: str) -> bool | None:
     if not states or True in states:
         return True
     return None if None in states else False
+
+
+def _outer_switch(db: Engine, ref: str) -> Iterator[str]:
+    """The logical switch on which a gateway port itself is."""
+    port = db.get(sb.PortBinding, ref)
+    if port is None or duty_of(db, ref) is None:
+        return
+    gateway = None if port.type == "external" else router_port_of(db, port)
+    for attachment in attachments(db, port):
+        if gateway is None or attachment.router_port == gateway.uuid:
+            yield attachment.switch
+
+
+def _bridgeless(db: Engine, switch: str) -> list[str]:
+    """A switch with several segments needs only one of them on each host."""
+    networks = [network_of(db, localnet) for localnet in LOCALNETS(db, switch)]
+    return [] if any(bridge_of(db, network) for network in networks) else networks
+
+
+BRIDGELESS = each((each((SHARED_PORTS, _outer_switch)), _bridgeless))
+"""The physical networks without which a gateway port is useless, and for which this host has no bridge."""
 
 
 class Carrier:

@@ -8,11 +8,11 @@ from __future__ import annotations
 import logging
 from typing import NamedTuple, Protocol
 
+from pyovn.controller.binding.duties import DUTIES
 from pyovn.controller.binding.ha import SESSIONS, PeerState, is_heard, is_yielding, peer_state
 from pyovn.controller.copying.zones import copies_connections
 from pyovn.controller.facts import COPYING, GATEWAY, Copying, LastingOutage, Yielding, process, store
 from pyovn.controller.gateway.causes import Causes
-from pyovn.controller.gateway.duties import DUTIES
 from pyovn.controller.gateway.exchange import ANSWER_S, SILENCE_S, Exchange, Partner
 from pyovn.controller.gateway.report import Trouble
 from pyovn.controller.gateway.stages import COPIES_S, REUNION_S, YIELDING, Situation, Stage, is_overdue, next_stage

@@ -12,9 +12,9 @@ from typing import NamedTuple
 
 from pyovn.controller.facts import LAST_SETTINGS, Fact, LastSettings, process
 from pyovn.logical.hosts import TUNNEL_TYPES, listed, parse_bridge_mappings
-from pyovn.query import Change, Engine, index, query
+from pyovn.query import Change, Engine, index, query, some
 from pyovn.schemas import sb, vswitch
-from pyovn.schemas.sb_settings import EncapOptions, HAChassisIds
+from pyovn.schemas.sb_settings import ChassisConfig, EncapOptions, HAChassisIds
 from pyovn.schemas.setting import Flag
 from pyovn.schemas.vswitch_settings import HostIds
 
@@ -183,6 +183,19 @@ def may_yield(db: Engine) -> bool:
     has_next_hops = bool(listed(setting(db, HostIds.ovn_uplink_probe)))
     flags = (HostIds.ovn_uplink_failover, HostIds.ovn_gateway_drain)
     return has_next_hops or any(is_on(db, flag) for flag in flags) or wants_copies(db)
+
+
+def _announcing(_: Engine, ref: str) -> Iterator[tuple[str, bool]]:
+    yield "", True
+
+
+_ANNOUNCED = index((some(sb.Chassis, lambda row: ChassisConfig.may_yield in row.other_config), _announcing))
+
+
+@query
+def is_in_use(db: Engine) -> bool:
+    """Whether this host may yield, or is a gateway while another may. Otherwise it behaves as upstream's does."""
+    return may_yield(db) or (is_gateway(db) and bool(_ANNOUNCED(db, "")))
 
 
 @query

@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
-from pyovn.controller.binding.local_datapaths import datapath_key, port_ref
+from pyovn.controller.binding.links import port_ref
+from pyovn.controller.binding.local_datapaths import datapath_key
 from pyovn.controller.binding.ports import is_active, is_seed
 from pyovn.controller.lflow.address_sets import SET_NAMES, address_set
 from pyovn.logical.parser import NO_SCOPE, Scope

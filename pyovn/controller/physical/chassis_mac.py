@@ -10,7 +10,8 @@ import logging
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from pyovn.controller.binding.local_datapaths import is_peered, leads_on, peer_of, port_ref
+from pyovn.controller.binding.links import is_peered, peer_of, port_ref
+from pyovn.controller.binding.local_datapaths import leads_on
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import setting

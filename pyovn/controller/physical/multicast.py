@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.binding.local_datapaths import datapath_key, is_local, port_ref
+from pyovn.controller.binding.links import port_ref
+from pyovn.controller.binding.local_datapaths import datapath_key, is_local
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.physical.ports import (

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.binding.local_datapaths import LINKS, datapath_key, is_local, peer_of, port_ref
+from pyovn.controller.binding.links import LINKS, peer_of, port_ref
+from pyovn.controller.binding.local_datapaths import datapath_key, is_local
 from pyovn.controller.lflow.names import PORTS_BY_KEY, is_switch
 from pyovn.controller.physical.ports import LOCALNET, VIF, PortKeys, port_keys
 from pyovn.controller.rule import Rule, cookie_of, put

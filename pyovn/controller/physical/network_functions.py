@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.controller.binding.local_datapaths import port_ref
+from pyovn.controller.binding.links import port_ref
 from pyovn.controller.host.interfaces import TUNNEL_PORTS, Tunnel
 from pyovn.controller.physical.ports import PortKeys, is_function, localnet_of, plug_of, port_keys, port_zone
 from pyovn.controller.rule import Rule, bits, cookie_of, move, put, resubmit

@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 from pyovn.controller.addresses import first_mac
 from pyovn.controller.binding.ha import members_of
-from pyovn.controller.binding.local_datapaths import datapath_key, datapath_name, is_local, peer_of, port_ref
+from pyovn.controller.binding.links import peer_of, port_ref
+from pyovn.controller.binding.local_datapaths import datapath_key, datapath_name, is_local
 from pyovn.controller.binding.ports import is_here, is_main, parent_name
 from pyovn.controller.facts import zone_number
 from pyovn.controller.host.chassis import chassis_ref

@@ -7,7 +7,8 @@ from typing import NamedTuple
 from zlib import crc32
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.binding.local_datapaths import datapath_key, gateway_of, is_local, peer_of
+from pyovn.controller.binding.links import gateway_of, peer_of
+from pyovn.controller.binding.local_datapaths import datapath_key, is_local
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.pinctrl.frame import IPV6, ethernet, icmpv6
 from pyovn.controller.pinctrl.request import enter

@@ -14,7 +14,8 @@ from typing import NamedTuple
 from msgspec import Struct, field
 
 from pyovn.controller.addresses import first_mac, ip_number
-from pyovn.controller.binding.local_datapaths import datapath_key, peer_of, port_ref
+from pyovn.controller.binding.links import peer_of, port_ref
+from pyovn.controller.binding.local_datapaths import datapath_key
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.physical.ports import L3GATEWAY

@@ -25,7 +25,8 @@ from itertools import chain, islice
 from typing import NamedTuple
 
 from pyovn.controller.binding.ha import flap_count, is_alive, members_of
-from pyovn.controller.binding.local_datapaths import datapath_key, is_local, peer_of, port_ref
+from pyovn.controller.binding.links import peer_of, port_ref
+from pyovn.controller.binding.local_datapaths import datapath_key, is_local
 from pyovn.controller.binding.ports import is_active, is_here, is_main
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import setting

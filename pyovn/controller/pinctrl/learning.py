@@ -11,7 +11,7 @@ from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.binding.local_datapaths import peer_of, port_ref
+from pyovn.controller.binding.links import peer_of, port_ref
 from pyovn.controller.binding.ports import has_port
 from pyovn.controller.host.chassis import chassis_ref, set_keys
 from pyovn.controller.lflow.names import PORTS_BY_KEY

@@ -12,7 +12,8 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.binding.local_datapaths import datapath_key, gateway_of, is_local, port_ref
+from pyovn.controller.binding.links import gateway_of, port_ref
+from pyovn.controller.binding.local_datapaths import datapath_key, is_local
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.pinctrl.neighbors import ask, ask_directly
 from pyovn.controller.rule import cookie_of, put, resubmit

@@ -14,7 +14,8 @@ from typing import NamedTuple
 from zlib import crc32
 
 from pyovn.controller.addresses import first_mac
-from pyovn.controller.binding.local_datapaths import datapath_key, gateway_of, peer_of
+from pyovn.controller.binding.links import gateway_of, peer_of
+from pyovn.controller.binding.local_datapaths import datapath_key
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import set_keys
 from pyovn.controller.pinctrl.dhcp6 import parse_message

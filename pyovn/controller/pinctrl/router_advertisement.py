@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.controller.binding.local_datapaths import gateway_of, peer_of, port_ref
+from pyovn.controller.binding.links import gateway_of, peer_of, port_ref
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.lflow.names import PORTS_BY_KEY
 from pyovn.controller.physical.ports import LOCALNETS, plug_of

@@ -13,7 +13,8 @@ from typing import NamedTuple
 from msgspec import Struct, field
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.binding.local_datapaths import datapath_key, port_ref
+from pyovn.controller.binding.links import port_ref
+from pyovn.controller.binding.local_datapaths import datapath_key
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.pinctrl.frame import (
     ICMP,

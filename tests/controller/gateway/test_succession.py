@@ -2,8 +2,8 @@
 
 import pytest
 
+from pyovn.controller.binding.duties import Duty
 from pyovn.controller.facts import GATEWAY, Yielding, store
-from pyovn.controller.gateway.duties import Duty
 from pyovn.controller.gateway.exchange import Contact, Partner
 from pyovn.controller.gateway.status import Status
 from pyovn.controller.gateway.succession import obstacle_of

@@ -6,11 +6,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.binding.ha import members_of
-from pyovn.controller.binding.local_datapaths import LINKS, peer_of, port_ref
-from pyovn.controller.gateway.settings import is_in_use
+from pyovn.controller.binding.links import LINKS, peer_of, port_ref
 from pyovn.controller.host.chassis import chassis_ref
-from pyovn.controller.host.patch import bridge_of
-from pyovn.controller.physical.ports import is_localnet
+from pyovn.controller.host.settings import is_in_use
 from pyovn.logical.hosts import GATEWAY_TYPES
 from pyovn.query import Engine, each, index, query, some
 from pyovn.schemas import sb
@@ -40,7 +38,7 @@ def _localnet(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
         yield row.datapath, ref
 
 
-LOCALNETS = index((some(sb.PortBinding, is_localnet), _localnet))
+LOCALNETS = index((some(sb.PortBinding, lambda row: row.type == "localnet"), _localnet))
 """The localnet ports of each logical switch, whether or not this host has a bridge for them."""
 
 
@@ -50,7 +48,7 @@ def network_of(db: Engine, localnet: str) -> str:
     return PortOptions.network_name(row.options) if row else ""
 
 
-def _router_port_of(db: Engine, redirect: sb.PortBinding) -> sb.PortBinding | None:
+def router_port_of(db: Engine, redirect: sb.PortBinding) -> sb.PortBinding | None:
     """The router port that a chassisredirect port belongs to."""
     distributed = port_ref(db, PortOptions.distributed_port(redirect.options))
     row = db.get(sb.PortBinding, distributed or "")
@@ -67,7 +65,7 @@ def attachments(db: Engine, port: sb.PortBinding) -> Iterator[Attachment]:
     if port.type == "external":
         yield Attachment(port.datapath, None)
         return
-    gateway = _router_port_of(db, port)
+    gateway = router_port_of(db, port)
     if gateway is None:
         return
     for ref in LINKS(db, gateway.datapath):
@@ -134,24 +132,3 @@ def _networks(_: Engine, duty: Duty) -> frozenset[str]:
 
 NETWORKS = each((DUTIES, _networks))
 """The physical networks that this host needs as an active or standby gateway."""
-
-
-def _outer_switch(db: Engine, ref: str) -> Iterator[str]:
-    """The logical switch on which a gateway port itself is."""
-    port = db.get(sb.PortBinding, ref)
-    if port is None or duty_of(db, ref) is None:
-        return
-    gateway = None if port.type == "external" else _router_port_of(db, port)
-    for attachment in attachments(db, port):
-        if gateway is None or attachment.router_port == gateway.uuid:
-            yield attachment.switch
-
-
-def _bridgeless(db: Engine, switch: str) -> list[str]:
-    """A switch with several segments needs only one of them on each host."""
-    networks = [network_of(db, localnet) for localnet in LOCALNETS(db, switch)]
-    return [] if any(bridge_of(db, network) for network in networks) else networks
-
-
-BRIDGELESS = each((each((SHARED_PORTS, _outer_switch)), _bridgeless))
-"""The physical networks without which a gateway port is useless, and for which this host has no bridge."""
