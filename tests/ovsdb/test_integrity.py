@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import re
+from itertools import count
 from typing import Any
 
 import pytest
 
-from tests.ovsdb.sample import check_integrity, run, sample_database
+from pyovn.ovsdb.engine.database import Database
+from tests.ovsdb.sample import TABLES, check_integrity, run, sample_database, sample_schema
+from tests.work import lines_run
 
 
 def insert(table: str, called: str, /, **row: Any) -> dict[str, Any]:
@@ -158,3 +161,41 @@ def test_row_that_is_changed_and_changed_back_keeps_its_original_object() -> Non
     (row,) = database.tables["House"].rows.values()
     run(database, update("House", [], name="b"), update("House", [], name="a"))
     assert tuple(database.tables["House"].rows.values()) == (row,)
+
+
+class CountedText(str):
+    """A uuid whose hash is Python code, so that `lines_run` also counts the work of sets and dicts."""
+
+    __slots__ = ()
+
+    def __hash__(self) -> int:
+        return super().__hash__()
+
+
+def cost_of_a_member(size: int) -> int:
+    """The work to add a room and a friend to a house that has `size` of each, and to delete them again."""
+    numbers = count(1)
+    database = Database(sample_schema(), TABLES, lambda: CountedText(f"{next(numbers):08x}-0000-4000-8000-{0:012x}"))
+    rooms = [insert("Room", f"r{n}", number=n) for n in range(size)]
+    friends = [insert("House", f"f{n}", name=f"f{n}") for n in range(size)]
+    sets = {column: ["set", [named(f"{column[0]}{n}") for n in range(size)]] for column in ("rooms", "friends")}
+    run(database, *rooms, *friends, insert("House", "h", name="h", **sets))
+
+    def mutate(*mutations: list[Any]) -> dict[str, Any]:
+        return {"op": "mutate", "table": "House", "where": [["name", "==", "h"]], "mutations": list(mutations)}
+
+    def come_and_go() -> None:
+        joining = mutate(["rooms", "insert", named("r")], ["friends", "insert", named("f")])
+        room, *_ = run(database, insert("Room", "r", number=0), insert("House", "f", name="new"), joining)
+        leaving = mutate(["rooms", "delete", ["uuid", str(room["uuid"][1])]])
+        run(database, leaving, delete("House", ["name", "==", "new"]))
+
+    come_and_go()
+    work = lines_run(come_and_go)
+    assert (len(database.tables["Room"].rows), len(database.tables["House"].rows)) == (size, size + 1)
+    check_integrity(database)
+    return work
+
+
+def test_cost_of_one_reference_does_not_grow_with_its_set() -> None:
+    assert cost_of_a_member(2000) <= 1.1 * cost_of_a_member(200)

@@ -8,14 +8,28 @@ removed. For a map it is the added and removed pairs, and the new pairs of keys 
 from __future__ import annotations
 
 from bisect import bisect_left
-from functools import lru_cache
-from typing import Any
+from typing import Any, NamedTuple
 
 from pyovn.core.value import replace as with_fields
 from pyovn.ovsdb.data.schema import Type
 
 FEW = 64
 """Up to this many changes are applied to a sorted set by binary search. For more, the set is sorted again."""
+MAX_RECENT = 4
+
+
+class _Toggle(NamedTuple):
+    """A large set before and after the elements of `diff` were added or removed."""
+
+    old: tuple[Any, ...]
+    diff: tuple[Any, ...]
+    new: tuple[Any, ...]
+
+
+_recent: list[_Toggle] = []
+"""The last results of `toggled`. The indexes, the reference counts, the file and the monitors all ask what a mutation
+has changed, and `set_changes` finds the answer here.
+"""
 
 
 def diff_type(type_: Type) -> Type:
@@ -46,6 +60,11 @@ def set_changes(old: Any, new: Any) -> tuple[set[Any], set[Any]]:
     A large set usually changes in one place. The equal parts before and after it are skipped by comparing slices, which
     is much faster than hashing their elements.
     """
+    for toggle in _recent:
+        if toggle.old is old and toggle.new is new:
+            removed = {atom for atom in toggle.diff if has(old, atom)}
+            return removed, set(toggle.diff) - removed
+
     first = 0
     old_end = len(old)
     new_end = len(new)
@@ -78,7 +97,16 @@ def toggled(old: tuple[Any, ...], diff: tuple[Any, ...]) -> tuple[Any, ...]:
     Many rows may have the same large set and get the same change, as all HA chassis groups do for a new host. They then
     share the result.
     """
-    return _toggled_recently(old, diff) if len(old) > FEW and type(old[0]) is str else _toggled(old, diff)
+    if len(old) <= FEW or not isinstance(old[0], str):
+        return _toggled(old, diff)
+    for toggle in _recent:
+        if toggle.diff == diff and toggle.old == old:
+            new = toggle.new
+            break
+    else:
+        new = _toggled(old, diff)
+    _recent[:] = [_Toggle(old, diff, new), *_recent[: MAX_RECENT - 1]]
+    return new
 
 
 def _toggled(old: tuple[Any, ...], diff: tuple[Any, ...]) -> tuple[Any, ...]:
@@ -92,4 +120,7 @@ def _toggled(old: tuple[Any, ...], diff: tuple[Any, ...]) -> tuple[Any, ...]:
     return tuple(members)
 
 
-_toggled_recently = lru_cache(4)(_toggled)
+def has(members: tuple[Any, ...], atom: Any) -> bool:
+    """Whether a sorted set has this element."""
+    place = bisect_left(members, atom)
+    return members[place : place + 1] == (atom,)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from bisect import bisect_left
 from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
@@ -11,7 +10,7 @@ from typing import Any
 from pyovn.core.value import replace as with_fields
 from pyovn.ovsdb.data.atom import Resolve, check_atom, compact, syntax_error, violation
 from pyovn.ovsdb.data.condition import OPERANDS
-from pyovn.ovsdb.data.difference import toggled
+from pyovn.ovsdb.data.difference import has, toggled
 from pyovn.ovsdb.data.types import INTEGER_RANGE, Column, Type, describe
 from pyovn.ovsdb.data.value import Reader, check_size, reader, settler
 from pyovn.ovsdb.errors import OvsdbError
@@ -107,7 +106,7 @@ def mutated(type_: Type, held: Any, mutation: Mutation) -> Any:
     if type_.max != 1 and len(operand) <= FEW:
         # Do not sort the set again, because ports are added one by one to logical switches that have thousands of
         # ports.
-        changing = [atom for atom in operand if _has(held, atom) != (mutation.mutator == "insert")]
+        changing = [atom for atom in operand if has(held, atom) != (mutation.mutator == "insert")]
         few = toggled(held, tuple(sorted(changing))) if changing else held
         check_size(type_, len(few))
         return few
@@ -123,11 +122,6 @@ def _members(held: Any) -> set[Any]:
     if held is None:
         return set()
     return set(held) if isinstance(held, tuple) else {held}
-
-
-def _has(held: tuple[Any, ...], atom: Any) -> bool:
-    place = bisect_left(held, atom)
-    return held[place : place + 1] == (atom,)
 
 
 def _inserted_pairs(held: dict[Any, Any], more: dict[Any, Any]) -> dict[Any, Any]:

@@ -6,11 +6,11 @@ weak references to deleted rows are removed.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any
 
 from pyovn.ovsdb.data.atom import violation
-from pyovn.ovsdb.data.difference import set_changes
+from pyovn.ovsdb.data.difference import patched
 from pyovn.ovsdb.data.value import format_text
 from pyovn.ovsdb.engine.tabledata import Link, TableData
 from pyovn.ovsdb.engine.transaction import Transaction
@@ -59,17 +59,22 @@ def _drop_unchanged(data: TableData, rows: dict[str, Table | None]) -> None:
 
 
 def _check_targets(data: TableData, rows: dict[str, Table | None]) -> None:
-    """Raise `OvsdbError` if a touched row has a strong reference to a row that does not exist."""
+    """Raise `OvsdbError` if a touched row has gained a strong reference to a row that does not exist."""
     if not data.links:
         return
     versions = [(old, new) for uuid, old in rows.items() if (new := data.rows.get(uuid)) is not None]
+    inserted = [new for old, new in versions if old is None]
+    modified = [(old, new) for old, new in versions if old is not None]
     for link in data.links:
         column = link.column
-        changed = [new for old, new in versions if old is None or getattr(old, column) is not getattr(new, column)]
-        missing = set(link.targets(changed)).difference(link.target.rows)
+        gained = set(link.targets(inserted))
+        for old, new in modified:
+            if getattr(old, column) is not getattr(new, column):
+                gained.update(link.changes(old, new)[1])
+        missing = gained.difference(link.target.rows)
         if not missing:
             continue
-        for row in changed:
+        for _, row in versions:
             for ref in link.refs(row):
                 if ref in missing:
                     raise _no_such_row(link, row.uuid, ref)
@@ -117,9 +122,12 @@ def _drop_dead_references(transaction: Transaction, data: TableData, rows: dict[
     if deleted:
         for link in data.weak_sources:
             assert link.index is not None
+            dead_by_source: dict[str, list[str]] = {}
             for uuid in deleted:
                 for source in link.index.find(uuid):
-                    _drop_dead(transaction, link, source)
+                    dead_by_source.setdefault(source, []).append(uuid)
+            for source, dead in dead_by_source.items():
+                _drop_dead(transaction, link, source, dead)
 
     for link in data.weak_links:
         for uuid, old in list(rows.items()):
@@ -128,31 +136,26 @@ def _drop_dead_references(transaction: Transaction, data: TableData, rows: dict[
             # when this function runs for that row's table.
             if new is None or (old is not None and getattr(old, link.column) is getattr(new, link.column)):
                 continue
-            added: Iterable[str] = link.refs(new)
-            if old is not None:
-                _, added = set_changes(tuple(link.refs(old)), tuple(added))
+            _, added = link.changes(old, new)
             if not all(map(link.target.rows.__contains__, added)):
-                _drop_dead(transaction, link, uuid)
+                _drop_dead(transaction, link, uuid, [ref for ref in added if ref not in link.target.rows])
 
 
-def _drop_dead(transaction: Transaction, link: Link, uuid: str) -> None:
-    """Remove references to deleted rows from one column of one row."""
+def _drop_dead(transaction: Transaction, link: Link, uuid: str, dead: Collection[str]) -> None:
+    """Remove these references from one column of one row."""
     row = link.source.rows[uuid]
     type_ = link.source.schema.columns[link.column].type
     old_value = getattr(row, link.column)
-    alive = link.target.rows
-    old_count = len(tuple(link.refs(row)))
+    new_value: Any = None
     if type_.is_map:
-        new_value: Any = {
-            key: value for key, value in old_value.items() if (key if link.part == "key" else value) in alive
+        unwanted = set(dead)
+        new_value = {
+            key: value for key, value in old_value.items() if (key if link.part == "key" else value) not in unwanted
         }
-        count = len(new_value)
-    else:
-        atoms = tuple(ref for ref in link.refs(row) if ref in alive)
-        count = len(atoms)
-        new_value = atoms if type_.is_set else next(iter(atoms), None)
-    if count < type_.min:
-        raise _must_not_be_empty(link, row, old_count - count)
+    elif type_.is_set:
+        new_value = patched(type_, old_value, sorted(dead))
+    if type_.min and not new_value:
+        raise _must_not_be_empty(link, row, len(dead))
     transaction.put(link.source, uuid, replaced(row, {link.column: new_value}, transaction.version))
 
 

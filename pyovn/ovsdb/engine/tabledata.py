@@ -15,7 +15,7 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 
 from pyovn.ovsdb.data.condition import EVERYWHERE, test_of
-from pyovn.ovsdb.data.difference import diff_type
+from pyovn.ovsdb.data.difference import diff_type, set_changes
 from pyovn.ovsdb.data.schema import TableSchema, Type
 from pyovn.ovsdb.data.value import AS_IS, PYTHON_TYPES, Reader, is_free, settler, sharing, writer
 from pyovn.ovsdb.engine.index import Index, Keys, hashable, keys_of_columns
@@ -188,23 +188,27 @@ class Link:
             else chain.from_iterable(map(self.refs, rows))
         )
 
+    def changes(self, old: Table | None, new: Table | None) -> tuple[Collection[str], Collection[str]]:
+        """The references that a row of `source` has lost, and those that it has gained."""
+        before = () if old is None else self.refs(old)
+        after = () if new is None else self.refs(new)
+        if not before or not after:
+            return before, after
+        if before is after:
+            return (), ()
+        return set_changes(tuple(before), tuple(after))
+
     def adjust(self, old: Table | None, new: Table | None) -> None:
         """Update the strong reference counts after a row of `source` was replaced."""
         if old is not None and new is not None and getattr(old, self.column) is getattr(new, self.column):
             return
         counts = self.target.references
         itself = (new or old).uuid if self.source is self.target else None  # type: ignore[union-attr]
-        if old is None and new is not None:
-            for uuid in self.refs(new):
-                if uuid != itself:
-                    counts[uuid] = counts.get(uuid, 0) + 1
-            return
-        before = set(() if old is None else self.refs(old))
-        after = set(() if new is None else self.refs(new))
-        for uuid in after - before:
+        removed, added = self.changes(old, new)
+        for uuid in added:
             if uuid != itself:
                 counts[uuid] = counts.get(uuid, 0) + 1
-        for uuid in sorted(before - after):
+        for uuid in sorted(removed):
             if uuid != itself:
                 self._release(uuid)
 
