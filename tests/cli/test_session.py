@@ -5,12 +5,14 @@ nothing.
 from __future__ import annotations
 
 import re
+import shlex
 from typing import Any
 
 import pytest
 
 from pyovn.cli.client import Unreachable
 from tests.cli.beside import Bench
+from tests.work import lines_run
 
 WRONG = [
     "ls-add a -- ls-add a",
@@ -160,3 +162,56 @@ def test_lsp_set_options_keeps_the_first_value_of_a_repeated_key() -> None:
 def test_a_column_is_never_narrower_than_its_heading() -> None:
     line = "-f table --max-column-width=2 ls-add abcdefg -- --columns=name list logical_switch"
     assert Bench().run("ovn-nbctl", *line.split()).out == "name\n----\nabcd\n"
+
+
+IN_BULK = {
+    "NAT": ("lr-nat-add r dnat_and_snat 172.16.{0} 10.0.{0}", "lr-nat-del r dnat_and_snat 172.16.{0}"),
+    "SNAT": ("lr-nat-add r snat 172.16.0.1 10.0.{0}", "lr-nat-del r snat 10.0.{0}"),
+    "route": ("lr-route-add r 10.{0}.0/24 10.0.0.1", "lr-route-del r 10.{0}.0/24"),
+    "policy": ("lr-policy-add r 100 ip4.src==10.0.{0} drop", "lr-policy-del r 100 ip4.src==10.0.{0}"),
+    "ACL": ("acl-add s to-lport 100 ip4.src==10.0.{0} drop", "acl-del s to-lport 100 ip4.src==10.0.{0}"),
+    "QoS": ("qos-add s to-lport 100 ip4.src==10.0.{0} dscp=1", "qos-del s to-lport 100 ip4.src==10.0.{0}"),
+    "port": ("lsp-add s p{0} -- lsp-set-addresses p{0} '0:0:0:0:0:1 10.0.{0}'", "lsp-del p{0}"),
+}
+
+
+def words_of(*commands: str) -> list[str]:
+    return shlex.split(" -- ".join(commands))
+
+
+@pytest.mark.parametrize("kind", IN_BULK)
+def test_cost_of_many_commands_in_one_call_is_proportional_to_their_number(kind: str) -> None:
+    def cost(count: int) -> int:
+        bench = Bench()
+        bench.run("ovn-nbctl", *words_of("lr-add r", "ls-add s"))
+        calls = [words_of(*(command.format(f"{count}.{n}") for n in range(count))) for command in IN_BULK[kind]]
+        results = []
+        lines = lines_run(lambda: results.extend(bench.run("ovn-nbctl", *words) for words in calls))
+        assert results == [(0, "", "")] * 2
+        return lines
+
+    cost(1)
+    few, some, many = map(cost, (10, 40, 70))
+    assert many - some <= 1.1 * (some - few)
+
+
+ROUTE = "lr-route-add r 10.0.0.0/24 10.0.0.1"
+
+
+@pytest.mark.parametrize(
+    ("between", "is_duplicate"),
+    [
+        ("lr-route-add r 10.0.1.0/24 10.0.0.1", True),
+        ("lr-route-del r 10.0.0.0/24", False),
+        ("clear Logical_Router r static_routes", False),
+        ("remove Logical_Router r static_routes {uuid}", False),
+        ("set Logical_Router_Static_Route {uuid} ip_prefix=10.0.9.0/24", False),
+        ("remove Logical_Router r static_routes {uuid} -- add Logical_Router r static_routes {uuid}", True),
+    ],
+)
+def test_search_for_duplicates_sees_the_changes_of_earlier_commands(between: str, is_duplicate: bool) -> None:
+    bench = Bench()
+    bench.run("ovn-nbctl", *words_of("lr-add r", ROUTE))
+    uuid = bench.run("ovn-nbctl", "get", "Logical_Router", "r", "static_routes").out.strip("[]\n")
+    result = bench.run("ovn-nbctl", *words_of(f"--may-exist {ROUTE}", between.format(uuid=uuid), ROUTE))
+    assert (result.status, "duplicate prefix" in result.err) == (is_duplicate, is_duplicate)

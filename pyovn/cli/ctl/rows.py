@@ -8,13 +8,15 @@ A column that the server's older schema lacks has its default value, and can be 
 
 from __future__ import annotations
 
+from _bisect import bisect_left, bisect_right
+
 from pyovn.cli import operations as ops
 from pyovn.cli.client import CommandError, ServerError
 from pyovn.cli.ctl.datum import OWN_UUID, atom_to_wire, default, from_wire, keys, of_keys, symbol, to_wire
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
     from typing import Any
 
     from pyovn.cli.client import Client, Connect, OpenSwitch
@@ -72,6 +74,7 @@ class Row:
 
     def __setitem__(self, column: str, value: Any) -> None:
         self.rows.touch(self)
+        self.rows.member_indexes.pop((self, column), None)
         self.written[column] = value
         self.mutations.pop(column, None)
 
@@ -84,7 +87,9 @@ class Row:
         self._mutate(column, "delete", members)
 
     def _mutate(self, column: str, mutator: str, members: Any) -> None:
-        self.rows.touch(self)
+        self.rows.touch(self, column, members if mutator == "insert" else ())
+        for index in self.rows.member_indexes.get((self, column), {}).values():
+            index.follow(mutator, members)
         column_schema = self.table.column(column)
         is_single = column_schema.type.max == 1 and not column_schema.type.is_map
         if column in self.written or self.inserted or is_single or not self.table.has(column):
@@ -123,9 +128,70 @@ def mutated(column: Column, value: Any, mutator: str, members: Any) -> Any:
         if mutator == "insert":
             return dict(sorted({**value, **members}.items()))
         return {key: val for key, val in value.items() if key not in members}
+    if column.type.is_set and len(members) == 1:
+        return with_one_changed(value, mutator, *members)
     if mutator == "insert":
         return of_keys(column, [*keys(column, value), *members])
     return of_keys(column, [atom for atom in keys(column, value) if atom not in members])
+
+
+def with_one_changed(atoms: list[Any], mutator: str, atom: Any) -> list[Any]:
+    """A sorted set with one atom inserted or deleted."""
+    atoms = sorted(atoms)
+    atoms[bisect_left(atoms, atom) : bisect_right(atoms, atom)] = [atom] if mutator == "insert" else []
+    return atoms
+
+
+class Children:
+    """Declares how commands search the rows that a set of references holds, such as the routes of a router.
+
+    `keys` returns the keys under which a row is found, and reads only the row's `columns`.
+    """
+
+    __slots__ = ("column", "columns", "keys", "table")
+
+    def __init__(
+        self, column: str, table: str, columns: Sequence[str], keys: Callable[[Row], Iterable[Hashable]]
+    ) -> None:
+        self.column = column
+        self.table = table
+        self.columns = columns
+        self.keys = keys
+
+
+class MemberIndex:
+    """An index of the `Children` of one row. With it, a call with many commands reads each child only once."""
+
+    __slots__ = ("by_key", "keys", "members", "stale")
+
+    def __init__(self, members: Iterable[str]) -> None:
+        self.stale = dict.fromkeys(members)
+        """The uuids of the children that have come, gone or changed since the last look-up."""
+        self.members = set(self.stale)
+        self.keys: dict[str, tuple[Hashable, ...]] = {}
+        self.by_key: dict[Hashable, set[str]] = {}
+
+    def follow(self, mutator: str, uuids: Iterable[str]) -> None:
+        """Note a mutation of the set."""
+        for uuid in uuids:
+            self.stale[uuid] = None
+            if mutator == "insert":
+                self.members.add(uuid)
+            else:
+                self.members.discard(uuid)
+
+    def take_stale(self) -> list[str]:
+        """Remove the stale rows from the index, and return the uuids of those that must be added again."""
+        stale, self.stale = self.stale, {}
+        for uuid in stale:
+            for key in self.keys.pop(uuid, ()):
+                self.by_key[key].discard(uuid)
+        return [uuid for uuid in stale if uuid in self.members]
+
+    def add(self, uuid: str, keys: Iterable[Hashable]) -> None:
+        self.keys[uuid] = tuple(keys)
+        for key in self.keys[uuid]:
+            self.by_key.setdefault(key, set()).add(uuid)
 
 
 class Changed:
@@ -134,7 +200,7 @@ class Changed:
     A row also stays listed under its earlier values.
     """
 
-    __slots__ = ("by_key", "column", "function", "stale")
+    __slots__ = ("by_key", "column", "function", "listed", "stale")
 
     def __init__(self, column: str, function: str, rows: Iterable[Row]) -> None:
         self.column = column
@@ -142,6 +208,16 @@ class Changed:
         self.by_key: dict[Any, dict[Row, None]] = {}
         self.stale = dict.fromkeys(rows)
         """Rows that have changed since the last look-up."""
+        self.listed: set[Row] = set()
+        """The rows that have been listed under all their members."""
+
+    def note(self, row: Row, mutated_column: str, gained: Any) -> None:
+        """Note a change of a row. A mutation of a listed set costs only as much as its own members."""
+        if mutated_column != self.column or row not in self.listed or isinstance(gained, dict):
+            self.stale[row] = None
+            return
+        for member in gained:
+            self.by_key.setdefault(member, {})[row] = None
 
     def candidates(self, value: Any) -> Iterable[Row]:
         """The changed rows that may now have or contain `value`. The caller must check them."""
@@ -152,6 +228,7 @@ class Changed:
             if self.function == "==":
                 self.by_key.setdefault(first_of(current), {})[row] = None
             else:
+                self.listed.add(row)
                 for member in members_of(row.table.column(self.column), current):
                     self.by_key.setdefault(member, {})[row] = None
         self.stale.clear()
@@ -216,6 +293,9 @@ class Rows:
         that their look-ups can be prefetched.
         """
         self._changed: dict[str, dict[tuple[str, str], Changed]] = {}
+        self.member_indexes: dict[tuple[Row, str], dict[Children, MemberIndex]] = {}
+        """The indexes of each set of references, by its row and column."""
+        self._indexed_in: dict[Row, set[MemberIndex]] = {}
         self._order: dict[Row, int] = {}
         """The changed rows in the order of their first changes."""
         self._scans: dict[str, list[Row]] = {}
@@ -271,6 +351,19 @@ class Rows:
         self.fetch(rows, fetch or ("_uuid",))
         return [row for row in rows if not row.gone]
 
+    def children(self, parent: Row, kind: Children, *keys: Hashable) -> list[Row]:
+        """The children of `parent` that have one of the `keys`, in the order of their uuids."""
+        indexes = self.member_indexes.setdefault((parent, kind.column), {})
+        if kind not in indexes:
+            indexes[kind] = MemberIndex(parent[kind.column])
+        index = indexes[kind]
+        for row in self.rows(kind.table, index.take_stale(), *kind.columns):
+            index.add(row.uuid, kind.keys(row))
+            self._indexed_in.setdefault(row, set()).add(index)
+        uuids = {uuid for key in keys for uuid in index.by_key.get(key, ())}
+        rows = [self._known[kind.table, uuid] for uuid in sorted(uuids)]
+        return [row for row in rows if not row.gone]
+
     def one(self, table: str, uuid: str | None, *fetch: str) -> Row | None:
         """The row that an optional column refers to, or None."""
         return self.rows(table, [uuid], *fetch)[0] if uuid else None
@@ -317,12 +410,14 @@ class Rows:
         self.touch(row)
         return row
 
-    def touch(self, row: Row) -> None:
-        """Mark a row as changed."""
+    def touch(self, row: Row, mutated_column: str = "", gained: Any = ()) -> None:
+        """Mark a row as changed. For a mutation, `gained` has the members that it inserts."""
         self._touched.setdefault(row.table.name, {})[row.uuid] = row
         self._order.setdefault(row, len(self._order))
         for changed in self._changed.get(row.table.name, {}).values():
-            changed.stale[row] = None
+            changed.note(row, mutated_column, gained)
+        for index in self._indexed_in.get(row, ()):
+            index.stale[row.uuid] = None
 
     # Building the transaction
 
@@ -469,7 +564,7 @@ class Rows:
             return bool(current == value)
         if isinstance(value, dict):
             return all(current.get(key, MISSING) == val for key, val in value.items())
-        return value in keys(row.table.column(column), current)
+        return value in (current if isinstance(current, list) else keys(row.table.column(column), current))
 
     def _condition(self, column: Column, value: Any) -> Any:
         if column.type.value is not None:

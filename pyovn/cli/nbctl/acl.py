@@ -5,6 +5,7 @@ from __future__ import annotations
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
 from pyovn.cli.ctl.records import find_record
+from pyovn.cli.ctl.rows import Children
 from pyovn.cli.nbctl.find import by_name_or_uuid, find_switch, is_integer
 from pyovn.core.number import leading_integer
 from pyovn.ovsdb.data.types import is_uuid
@@ -77,6 +78,15 @@ def entity_of(nb: Rows, name: str, kind: str | None) -> Row:
 def order(acl: Row) -> tuple[int, int, str]:
     """Sort key for listing QoS rules: direction, descending priority, match."""
     return DIRECTIONS.index(acl["direction"]), -acl["priority"], acl["match"]
+
+
+def rule_keys(rule: Row) -> list[tuple[Any, ...]]:
+    """An ACL or QoS rule is found by nothing, by its direction, or by its direction, priority and match."""
+    key = rule["direction"], rule["priority"], rule["match"]
+    return [(), key[:1], key]
+
+
+ACLS = Children("acls", "ACL", ("direction", "priority", "match", "tier"), rule_keys)
 
 
 def acl_order(acl: Row) -> tuple[Any, ...]:
@@ -226,9 +236,8 @@ def sample_of(nb: Rows, option: str, uuid: str) -> Row:
 
 def has_acl(nb: Rows, owner: Row, columns: dict[str, Any]) -> bool:
     """Whether a switch or port group already has an ACL with this direction, priority, match and tier."""
-    acls = nb.rows("ACL", owner["acls"], "direction", "priority", "match", "tier")
-    wanted = (columns["direction"], columns["priority"], columns["match"], columns.get("tier", 0))
-    return any((acl["direction"], acl["priority"], acl["match"], acl["tier"]) == wanted for acl in acls)
+    acls = nb.children(owner, ACLS, (columns["direction"], columns["priority"], columns["match"]))
+    return any(acl["tier"] == columns.get("tier", 0) for acl in acls)
 
 
 @family.with_usage("{SWITCH | PORTGROUP} [DIRECTION [PRIORITY MATCH]]", minimum=1, maximum=4)
@@ -240,16 +249,13 @@ def acl_del(nb: Rows, entity: str, *which: str, type_: str | None = None, tier: 
         owner["acls"] = []
         return
 
-    direction = direction_of(which[0]) if which else None
+    key: tuple[Any, ...] = (direction_of(which[0]),) if which else ()
     if len(which) == 2:
         priority_of(which[1])  # An invalid priority is reported first.
         raise CommandError("cannot specify priority without match")
-    priority_and_match = (priority_of(which[1]), which[2]) if len(which) == 3 else None
+    if len(which) == 3:
+        key += priority_of(which[1]), which[2]
 
-    for acl in nb.rows("ACL", owner["acls"], "direction", "priority", "match", "tier"):
-        if direction is not None and acl["direction"] != direction:
-            continue
-        if priority_and_match is not None and (acl["priority"], acl["match"]) != priority_and_match:
-            continue
+    for acl in nb.children(owner, ACLS, key):
         if tier_number is None or acl["tier"] == tier_number:
             owner.remove("acls", [acl.uuid])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
+from pyovn.cli.ctl.rows import Children
 from pyovn.cli.nbctl.addresses import is_mac, is_on_any, is_version_4, normal_address, normal_prefix
 from pyovn.cli.nbctl.find import by_name_or_uuid, is_integer, port_of, router_of, router_port_of
 
@@ -34,6 +35,35 @@ WIDTHS = ((17, 13), (22, 18), (22, 18), (19, 15), (17, 13), (20, 16), (21, 17), 
 """For each column: its width, and how many characters of a value are shown."""
 
 LAST_PORT = 65535
+
+
+def address_in(nat: Row, column: str) -> str:
+    return normal_prefix(nat[column]) or str(nat[column])
+
+
+def naming_column(kind: str) -> str:
+    """The column with the address by which commands name a NAT rule of this type."""
+    return "logical_ip" if kind == "snat" else "external_ip"
+
+
+def is_stateless(options: dict[str, str]) -> bool:
+    return options.get("stateless") == "true"
+
+
+def keys_of(nat: Row) -> list[tuple[str | bool, str]]:
+    """A NAT rule is found by its type and the address that names it, and by its state and external address."""
+    external = address_in(nat, "external_ip")
+    name = external if nat["type"] != "snat" else address_in(nat, "logical_ip")
+    return [(nat["type"], name), (is_stateless(nat["options"]), external)]
+
+
+RULES = Children("nat", "NAT", COLUMNS, keys_of)
+PORTS = Children(
+    "ports",
+    "Logical_Router_Port",
+    ("gateway_chassis", "ha_chassis_group", "networks"),
+    lambda port: ["gateway"] if port["gateway_chassis"] or port["ha_chassis_group"] else [],
+)
 
 
 def type_of(text: str) -> str:
@@ -165,18 +195,13 @@ def gateway_of(nb: Rows, router: Row, name: str, given: str | None, external: st
         if not port["gateway_chassis"] and not port["ha_chassis_group"]:
             raise CommandError(f"{given} is not a distributed gateway router port.")
         return port.uuid
-    gateways = gateway_ports(nb, router)
+    gateways = nb.children(router, PORTS, "gateway")
     if len(gateways) < 2 or implied_gateway(gateways, external):
         return None
     raise CommandError(
         f"logical router: {name} has multiple distributed gateway ports and gateway_port can not be determined "
         "from external IP of NAT rule."
     )
-
-
-def gateway_ports(nb: Rows, router: Row) -> list[Row]:
-    ports = nb.rows("Logical_Router_Port", router["ports"], "gateway_chassis", "ha_chassis_group", "networks")
-    return [port for port in ports if port["gateway_chassis"] or port["ha_chassis_group"]]
 
 
 def implied_gateway(gateways: list[Row], external: str) -> str | None:
@@ -189,10 +214,12 @@ def settle(nb: Rows, router: Row, columns: dict[str, Any], *, may_exist: bool) -
     existing NAT rule.
     """
     own, other = ("logical_ip", "external_ip") if columns["type"] == "snat" else ("external_ip", "logical_ip")
-    gateways = gateway_ports(nb, router)
+    gateways = nb.children(router, PORTS, "gateway")
     port = columns.get("gateway_port") or implied_gateway(gateways, columns["external_ip"])
-    for nat in nb.rows("NAT", router["nat"], *COLUMNS):
-        ips = {name: normal_prefix(nat[name]) or nat[name] for name in (own, other)}
+    same_name = columns["type"], columns[own]
+    other_state = not is_stateless(columns["options"]), columns["external_ip"]
+    for nat in nb.children(router, RULES, same_name, other_state):
+        ips = {name: address_in(nat, name) for name in (own, other)}
         same_kind = nat["type"] == columns["type"] and ips[own] == columns[own]
         same_match = nat["match"] == columns.get("match", "")
         other_port = nat["gateway_port"] or implied_gateway(gateways, ips["external_ip"])
@@ -223,7 +250,7 @@ def differs_in_state(nat: Row, columns: dict[str, Any]) -> bool:
     """Whether one of two NAT rules is stateless and the other stateful."""
     if "dnat_and_snat" not in (nat["type"], columns["type"]):
         return False
-    return bool((nat["options"].get("stateless") == "true") != (columns["options"].get("stateless") == "true"))
+    return is_stateless(nat["options"]) != is_stateless(columns["options"])
 
 
 def bring_up_to_date(nat: Row, columns: dict[str, Any], may_exist: bool) -> bool:
@@ -264,11 +291,12 @@ def lr_nat_del(
             raise CommandError(f"{ip}: Invalid IP address or CIDR")
         ip, gateway_port = "", ip
     port = router_port_of(nb, gateway_port) if gateway_port else None
-    column = "logical_ip" if kind == "snat" else "external_ip"
+    if address is None:
+        named = [nat for nat in nb.rows("NAT", row["nat"], *COLUMNS) if nat["type"] == kind]
+    else:
+        named = nb.children(row, RULES, (kind, address))
     doomed = []
-    for nat in nb.rows("NAT", row["nat"], *COLUMNS):
-        if nat["type"] != kind or (address is not None and (normal_prefix(nat[column]) or nat[column]) != address):
-            continue
+    for nat in named:
         if port is not None and nat["gateway_port"] != port.uuid:
             continue
         if address is None or nat["match"] == (match or ""):
@@ -277,7 +305,7 @@ def lr_nat_del(
         row.remove("nat", doomed)
     elif ip and gateway_port and not if_exists:
         *facts, last = (
-            f"{column} ({address})",
+            f"{naming_column(kind)} ({address})",
             f"gateway_port ({gateway_port})",
             *([f"match ({match})"] if match else []),
         )
@@ -323,9 +351,7 @@ def lr_nat_update_ext_ip(
     address = normal_prefix(ip)
     if address is None:
         raise CommandError(f"{ip}: Invalid IP address or CIDR")
-    column = "logical_ip" if kind == "snat" else "external_ip"
-    for nat in nb.rows("NAT", row["nat"], *COLUMNS):
-        if nat["type"] == kind and (normal_prefix(nat[column]) or nat[column]) == address:
-            nat["exempted_ext_ips" if is_exempted else "allowed_ext_ips"] = set_row.uuid
-            return
-    raise CommandError(f"{router}: Could not locate nat rule for: {ip}.")
+    named = nb.children(row, RULES, (kind, address))
+    if not named:
+        raise CommandError(f"{router}: Could not locate nat rule for: {ip}.")
+    named[0]["exempted_ext_ips" if is_exempted else "allowed_ext_ips"] = set_row.uuid

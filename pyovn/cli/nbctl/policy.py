@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
+from pyovn.cli.ctl.rows import Children
 from pyovn.cli.nbctl.acl import priority_of
 from pyovn.cli.nbctl.addresses import is_version_4, normal_address
 from pyovn.cli.nbctl.bfd import session_of
@@ -32,6 +33,15 @@ COLUMNS = (
     "bfd_sessions",
     "output_port",
 )
+
+
+def keys_of(policy: Row) -> list[tuple[Any, ...]]:
+    """A policy is found by its chain, with or without its priority and then its match."""
+    key = policy["chain"] or "", policy["priority"], policy["match"]
+    return [key[:1], key[:2], key]
+
+
+POLICIES = Children("policies", TABLE, ("priority", "match", "chain"), keys_of)
 
 
 def nexthops_of(text: str) -> list[str]:
@@ -89,11 +99,10 @@ def lr_policy_add(
         if not words:
             raise CommandError("Chain name is required when action is jump.")
         columns["jump_chain"] = words.pop(0)
-    for held in nb.rows(TABLE, row["policies"], *COLUMNS):
-        if (held["priority"], held["match"], held["chain"] or "") == (rank, match, chain or ""):
-            if may_exist:
-                return
-            raise CommandError(f"Same routing policy already existed on the logical router {router}.")
+    if nb.children(row, POLICIES, (chain or "", rank, match)):
+        if may_exist:
+            return
+        raise CommandError(f"Same routing policy already existed on the logical router {router}.")
     if chain is not None:
         columns["chain"] = chain
     if output_port is not None:
@@ -137,11 +146,9 @@ def lr_policy_del(
             raise CommandError("Logical router policy uuid is not found.")
         return
     rank = priority_of(which) if which is not None else None
-    for held in nb.rows(TABLE, row["policies"], "priority", "match", "chain"):
-        if (held["chain"] or "") != (chain or "") or (rank is not None and held["priority"] != rank):
-            continue
-        if match is None or held["match"] == match:
-            row.remove("policies", [held.uuid])
+    key = tuple(part for part in (chain or "", rank, match) if part is not None)
+    for held in nb.children(row, POLICIES, key):
+        row.remove("policies", [held.uuid])
 
 
 @family.command

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
+from pyovn.cli.ctl.rows import Children
 from pyovn.cli.nbctl.find import by_name_or_uuid, is_integer, map_text, owner, pairs, port_of, switch_of
-from pyovn.core.caches import text_cache
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -121,15 +121,24 @@ def check_address(address: str) -> None:
     )
 
 
-@text_cache(65536)
 def static_addresses(text: str) -> frozenset[str]:
-    """The IP addresses of an `addresses` element that begins with an Ethernet address. Cached, because each new address
-    is compared with those of all ports of the switch.
-    """
+    """The IP addresses of an `addresses` element that begins with an Ethernet address."""
     from pyovn.packet.address_list import parse_address_list
 
     parsed = parse_address_list(text)
     return frozenset(map(str, parsed.ips if parsed else ()))
+
+
+def addresses_in_use(port: Row) -> set[str]:
+    """The static and dynamic IP addresses of a port."""
+    ips: set[str] = set()
+    for held in port["addresses"]:
+        is_dynamic = held.startswith("dynamic") or held.endswith("dynamic")
+        ips |= static_addresses((port["dynamic_addresses"] or "") if is_dynamic else held)
+    return ips
+
+
+BY_ADDRESS = Children("ports", "Logical_Switch_Port", ("name", "addresses", "dynamic_addresses"), addresses_in_use)
 
 
 def check_unused(nb: Rows, switch: Row, port: Row, address: str) -> None:
@@ -137,19 +146,14 @@ def check_unused(nb: Rows, switch: Row, port: Row, address: str) -> None:
     wanted = static_addresses(address)
     if not wanted:
         return
-    for other in nb.rows("Logical_Switch_Port", switch["ports"], "name", "addresses", "dynamic_addresses"):
-        if other.uuid == port.uuid:
-            continue
-        for held in other["addresses"]:
-            dynamic = held.startswith("dynamic") or held.endswith("dynamic")
-            taken = wanted & static_addresses((other["dynamic_addresses"] or "") if dynamic else held)
-            if taken:
-                ip = min(taken)
-                version = "IPv6" if ":" in ip else "IPv4"
-                raise CommandError(
-                    f"Error on switch {switch['name']}: duplicate {version} address '{ip}' found on logical switch "
-                    f"port '{other['name']}'"
-                )
+    for other in nb.children(switch, BY_ADDRESS, *wanted):
+        if other is not port:
+            ip = min(wanted & addresses_in_use(other))
+            version = "IPv6" if ":" in ip else "IPv4"
+            raise CommandError(
+                f"Error on switch {switch['name']}: duplicate {version} address '{ip}' found on logical switch "
+                f"port '{other['name']}'"
+            )
 
 
 @family.command

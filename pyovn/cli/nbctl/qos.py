@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
-from pyovn.cli.nbctl.acl import direction_of, order, priority_of
+from pyovn.cli.ctl.rows import Children
+from pyovn.cli.nbctl.acl import direction_of, order, priority_of, rule_keys
 from pyovn.cli.nbctl.find import is_integer, switch_of
 from pyovn.ovsdb.data.types import is_uuid
 
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
 family = Family("QoS commands")
 
 COLUMNS = ("direction", "priority", "match", "bandwidth", "action")
+RULES = Children("qos_rules", "QoS", ("direction", "priority", "match"), rule_keys)
 LIMITS = {
     "dscp": (0, 63, "dscp must be in the range 0...63"),
     "mark": (1, 0xFFFFFFFF, "mark must be a positive integer"),
@@ -49,11 +51,10 @@ def qos_add(
     given = dict(setting_of(setting) for setting in settings)
     if not {"rate", "dscp", "mark"} & set(given):
         raise CommandError('Either "mark", "rate" and/or "dscp" must be specified')
-    for held in nb.rows("QoS", row["qos_rules"], "direction", "priority", "match"):
-        if (held["direction"], held["priority"], held["match"]) == (where, rank, match):
-            if may_exist:
-                return
-            raise CommandError(f"Same qos already existed on the ls {switch}.")
+    if nb.children(row, RULES, (where, rank, match)):
+        if may_exist:
+            return
+        raise CommandError(f"Same qos already existed on the ls {switch}.")
     columns: dict[str, Any] = {"direction": where, "priority": rank, "match": match}
     columns["action"] = {key: given[key] for key in ("dscp", "mark") if key in given}
     columns["bandwidth"] = {key: given[key] for key in ("burst", "rate") if key in given}
@@ -78,10 +79,9 @@ def qos_del(nb: Rows, switch: str, *which: str) -> None:
     rank = priority_of(which[1]) if len(which) > 1 else 0
     if len(which) == 2:
         raise CommandError("cannot specify priority without match")
-    exact = (rank, which[2]) if len(which) == 3 else None
-    for held in nb.rows("QoS", row["qos_rules"], "direction", "priority", "match"):
-        if held["direction"] == direction and (exact is None or exact == (held["priority"], held["match"])):
-            row.remove("qos_rules", [held.uuid])
+    key = (direction, rank, which[2]) if len(which) == 3 else (direction,)
+    for held in nb.children(row, RULES, key):
+        row.remove("qos_rules", [held.uuid])
 
 
 @family.command

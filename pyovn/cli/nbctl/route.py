@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
+from pyovn.cli.ctl.rows import Children
 from pyovn.cli.nbctl.addresses import is_version_4, normal_address, normal_prefix
 from pyovn.cli.nbctl.bfd import drop_unused, session_of
 from pyovn.cli.nbctl.find import by_name_or_uuid, router_of
@@ -22,6 +23,7 @@ TABLE = "Logical_Router_Static_Route"
 COLUMNS = ("ip_prefix", "nexthop", "policy", "output_port", "route_table", "options", "external_ids", "bfd")
 DISCARD = "discard"
 LEARNED = "ic-learned-route"
+BY_PREFIX = Children("static_routes", TABLE, COLUMNS, lambda route: [normal_prefix(route["ip_prefix"])])
 
 
 def prefix_of(text: str) -> str:
@@ -109,12 +111,8 @@ def lr_route_add(
 
 def same_routes(nb: Rows, router: Row, prefix: str, wanted: tuple[str, str]) -> list[Row]:
     """The router's routes with this prefix, policy and route table."""
-    routes = nb.rows(TABLE, router["static_routes"], *COLUMNS)
-    return [
-        route
-        for route in routes
-        if normal_prefix(route["ip_prefix"]) == prefix and (route["policy"] or "dst-ip", route["route_table"]) == wanted
-    ]
+    routes = nb.children(router, BY_PREFIX, prefix)
+    return [route for route in routes if (route["policy"] or "dst-ip", route["route_table"]) == wanted]
 
 
 def settle(existing: list[Row], columns: dict[str, Any], policy: str, *, several: bool, may_exist: bool) -> bool:
@@ -168,15 +166,17 @@ def lr_route_del(
     if route_policy is not None:
         tests.append(lambda route: (route["policy"] or "dst-ip") == route_policy)
     canonical_prefix = prefix_of(prefix) if prefix else None
-    if canonical_prefix is not None:
-        tests.append(lambda route: normal_prefix(route["ip_prefix"]) == canonical_prefix)
     hop = nexthop_of(nb, nexthop, port)[0] if nexthop else None
     if hop is not None:
         tests.append(lambda route: (normal_prefix(route["nexthop"]) or route["nexthop"]) == hop)
     if port:
         tests.append(lambda route: route["output_port"] == port)
     tests.append(lambda route: route["route_table"] == (route_table or ""))
-    doomed = [route for route in nb.rows(TABLE, row["static_routes"], *COLUMNS) if all(test(route) for test in tests)]
+    if canonical_prefix is None:
+        routes = nb.rows(TABLE, row["static_routes"], *COLUMNS)
+    else:
+        routes = nb.children(row, BY_PREFIX, canonical_prefix)
+    doomed = [route for route in routes if all(test(route) for test in tests)]
     if doomed:
         drop_unused(nb, doomed)
         row.remove("static_routes", [route.uuid for route in doomed])
