@@ -15,6 +15,7 @@ from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bits import unpacked
 from pyovn.vswitch.model.classifier import Classifier
 from pyovn.vswitch.model.rule import Rule
+from tests.work import lines_run
 
 
 def rule(match: str, priority: int, actions: Actions = ()) -> Rule:
@@ -154,6 +155,24 @@ WITHIN = [("", 4), ("ip", 3), ("tcp", 2), ("tcp,tcp_dst=80", 1), ("udp", 0), ("i
 def test_loose_match_selects_flows_that_are_at_least_as_specific(match: str, count: int) -> None:
     made = table(rule("tcp,tcp_dst=80", 1), rule("tcp", 1), rule("ip", 1), rule("arp", 1))
     assert len(list(filter(None, classifier.within(made, parse_match(match))))) == count
+
+
+@pytest.mark.parametrize(("match", "count"), [("ip,ip_dst=10.0.0.0/24", 256), ("tcp,ip_dst=10.0.1.7", 1), ("udp", 0)])
+def test_loose_match_selects_by_value_among_flows_with_more_masks(match, count):
+    made = table(*(rule(f"tcp,tcp_dst=80,ip_dst=10.0.{n // 256}.{n % 256}", 1) for n in range(300)))
+    assert len(list(filter(None, classifier.within(made, parse_match(match))))) == count
+
+
+def test_loose_match_with_the_masks_of_its_flows_costs_the_same_in_any_table():
+    def cost(flows):
+        made = table(*(rule(f"ip,ip_dst=10.0.0.{n}", 1) for n in range(flows)))
+        wanted = parse_match("ip,ip_dst=10.0.0.7")
+        found = []
+        lines = lines_run(lambda: found.extend(classifier.within(made, wanted)))
+        assert [each.match for each in found if each] == [wanted]
+        return lines, len(found)
+
+    assert cost(200) == cost(20)
 
 
 def test_overlapping_matches_are_detected() -> None:

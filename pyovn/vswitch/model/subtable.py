@@ -116,6 +116,13 @@ class Subtable:
             return self.rules.get((metadata,))
         return None
 
+    def rules_with(self, terms: Sequence[tuple[int, int, int]], keys: list[Key]) -> list[Rule]:
+        """The flows of those `keys` that have the values of a match, whose masks this subtable must cover."""
+        for at, value, mask in terms:
+            place = self._places[at]
+            keys = [key for key in keys if key[place] & mask == value]
+        return [rule for key in keys for rule in self.rules.get(key, ())]
+
     def probe(self, flow: PacketFields) -> tuple[Sequence[Rule], int]:
         """The flows that match a packet, and the bits that were read."""
         key: Key = ()
