@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from pyovn.controller.ofctrl.desired import Content, Desired, content_of, take_changed, update
+from pyovn.controller.ofctrl.desired import Content, Desired, _merged, content_of, take_changed, update
 from pyovn.controller.rule import Rule, RuleKey, place_of, resubmit
 from pyovn.openflow.action import Actions, Conjunction
 from pyovn.openflow.match import Match
+from tests.work import lines_run
 
 MATCH = Match.of({"metadata": 1})
 PLACE = RuleKey(8, 100, MATCH)
@@ -69,3 +70,23 @@ def test_flow_desired_by_two_rows_stays_until_both_are_removed() -> None:
     assert content_of(desired, PLACE) == Content((resubmit(9),), 0)
     update(desired, (), [one])
     assert content_of(desired, PLACE) is None
+
+
+def test_one_more_acl_on_a_shared_address_set_sorts_its_conjunctions_once() -> None:
+    def cost(addresses: int, acls: int) -> int:
+        _merged.cache_clear()
+        matches = [Match.of({"reg0": address}) for address in range(addresses)]
+        desired = Desired()
+        update(desired, [Rule(8, 100, match, (Conjunction(n, 1, 2),)) for n in range(acls) for match in matches], ())
+        take_changed(desired)
+        contents: list[Content | None] = []
+
+        def add_one() -> None:
+            update(desired, [Rule(8, 100, match, (Conjunction(acls, 1, 2),)) for match in matches], ())
+            contents.extend(content_of(desired, key) for key in take_changed(desired))
+
+        lines = lines_run(add_one)
+        assert contents == [Content(tuple(Conjunction(n, 1, 2) for n in range(acls + 1)), 0)] * addresses
+        return lines
+
+    assert cost(40, 100) - cost(20, 100) <= 1.1 * (cost(40, 10) - cost(20, 10))

@@ -17,13 +17,19 @@ So a flow that is removed and added again between two updates causes no message.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
+from functools import lru_cache
+from operator import attrgetter
 
 from msgspec import Struct, field
 
 from pyovn.controller.rule import Rule, RuleKey
 from pyovn.core.value import Value
-from pyovn.openflow.action import Action, Actions, Conjunction
+from pyovn.openflow.action import Actions, Conjunction
+
+_ACTIONS = attrgetter("actions")
+_COOKIE = attrgetter("cookie")
+_CONJUNCTION_ORDER = attrgetter("conj_id", "clause")
 
 
 class Content(Value, frozen=True, gc=False):
@@ -90,7 +96,7 @@ def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> No
         if isinstance(existing, Rule):
             existing = {existing: 1}
             rules[key] = existing
-        if not _is_conjunctive(rule) and any(other.actions != rule.actions for other in existing):
+        if not _is_conjunctive(rule.actions) and any(other.actions != rule.actions for other in existing):
             desired.shared[key] = existing
             desired.reshared[key] = None
         existing[rule] = existing.get(rule, 0) + 1
@@ -113,8 +119,8 @@ def put_last(desired: Desired, keys: Iterable[RuleKey], is_worse: Callable[[Rule
             entry[rule] = entry.pop(rule)
 
 
-def _is_conjunctive(rule: Rule) -> bool:
-    return bool(rule.actions) and isinstance(rule.actions[0], Conjunction)
+def _is_conjunctive(actions: Actions) -> bool:
+    return bool(actions) and isinstance(actions[0], Conjunction)
 
 
 def take_changed(desired: Desired) -> dict[RuleKey, Content | None]:
@@ -150,23 +156,29 @@ def _content(entry: Entry) -> Content:
     return Content(entry.actions, entry.cookie) if isinstance(entry, Rule) else combine(entry)
 
 
-def combine(rules: Iterable[Rule]) -> Content:
+def combine(rules: Collection[Rule]) -> Content:
     """Combine the flows for one key.
 
     Parts of conjunctive matches are merged, and a flow with other actions takes precedence over them.
     """
-    candidates = list(rules)
     # The first flow wins, so that a new port with the address of a running VM does not take the address away from it.
-    for rule in candidates:
-        if not _is_conjunctive(rule):
-            return Content(rule.actions, rule.cookie)
+    winner = next(iter(rules))
+    if _is_conjunctive(winner.actions):
+        merged = _merged(tuple(map(_ACTIONS, rules)))
+        if merged is not None:
+            return Content(merged, min(map(_COOKIE, rules)))
+        winner = next(rule for rule in rules if not _is_conjunctive(rule.actions))
+    return Content(winner.actions, winner.cookie)
 
-    conjunctions = {action for rule in candidates for action in rule.actions if isinstance(action, Conjunction)}
-    actions = tuple(sorted(conjunctions, key=_conjunction_order))
-    cookie = min(rule.cookie for rule in candidates)
-    return Content(actions, cookie)
 
+@lru_cache(maxsize=16)
+def _merged(action_lists: tuple[Actions, ...]) -> Actions | None:
+    """The `conjunction` actions of several flows, in a fixed order. None if one of the flows is an ordinary one.
 
-def _conjunction_order(part: Action) -> tuple[int, int]:
-    assert isinstance(part, Conjunction)
-    return part.conj_id, part.clause
+    The flows for the addresses of a set are shared by the same ACLs. With the cache, they get the same tuple, which is
+    sorted and encoded only once.
+    """
+    if not all(map(_is_conjunctive, action_lists)):
+        return None
+    conjunctions = {action for actions in action_lists for action in actions if isinstance(action, Conjunction)}
+    return tuple(sorted(conjunctions, key=_CONJUNCTION_ORDER))
