@@ -4,7 +4,7 @@ back.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from types import MappingProxyType
 from typing import NamedTuple, TypeAlias
 
@@ -277,6 +277,9 @@ class HostExamined(NamedTuple):
 
 class DevicesChanged(NamedTuple):
     """A device was added, so devices that failed should be retried."""
+
+    still_absent: Container[str] = ()
+    """The names of devices that are known not to exist yet."""
 
 
 class HostSettled(NamedTuple):

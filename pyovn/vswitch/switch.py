@@ -171,7 +171,7 @@ class Switch:
         elif isinstance(data, HostExamined) and self.applied.host_statistics is not None:
             self.applied.host_statistics = data.statistics
         elif isinstance(data, DevicesChanged):
-            interfaces.try_again(self.applied)
+            interfaces.try_again(self.applied, data.still_absent)
         elif isinstance(data, DeviceChanged):
             interfaces.changed(self.applied, interface, data, now)
         elif not isinstance(data, HostExamined | HostSettled):

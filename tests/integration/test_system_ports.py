@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.integration.two_switches import appctl
 from tests.integration.veths import (
     interface,
     send_bulk,
@@ -182,6 +183,22 @@ def test_unavailable_ports_report_an_error_without_affecting_other_ports(veths):
     eventually(lambda: interface(veths, "taken", "error") == "[]")
     veths.run("ip", "link", "set", "taken", "master", "lan", host="a")
     eventually(lambda: interface(veths, "taken", "error") == '"network device taken is part of lan, too"')
+
+
+def test_port_without_a_device_is_retried_only_when_its_own_device_appears(veths):
+    def requests():
+        return int(appctl(veths, "a", "coverage/read-counter", "netlink_sent"))
+
+    stale = [f"gone{number}" for number in range(100)]
+    veths.vsctl("a", "--no-wait", *(word for name in stale for word in ("--", "add-port", "br0", name)))
+    eventually(lambda: "No such device" in interface(veths, "gone99", "error"))
+    before = requests()
+    veths.run("ip", "link", "add", "gone0", "up", "type", "veth", "peer", "name", "other", host="a")
+    eventually(lambda: interface(veths, "gone0", "error") == "[]")
+    veths.run("ip", "link", "set", "other", "up", host="a")
+    veths.run("ip", "link", "property", "add", "dev", "other", "altname", "gone1", host="a")
+    eventually(lambda: interface(veths, "gone1", "error") == "[]")
+    assert requests() - before < len(stale)
 
 
 def test_tunnel_without_a_route_reports_an_error(veths):

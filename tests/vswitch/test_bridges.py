@@ -135,6 +135,9 @@ def test_missing_device_is_opened_when_it_appears() -> None:
         -1,
         "could not open network device eth9 (No such device)",
     )
+    board.switch.receive(None, DevicesChanged(still_absent={"eth9"}), 1.0)
+    board.switch.tick(1.0)
+    assert OpenDevice("eth9", "system", 0) not in board.switch.take()
     board.switch.receive(None, DevicesChanged(), 1.0)
     board.settle()
     assert (interface(board, "eth9").ofport, interface(board, "eth9").error) == (1, None)

@@ -110,10 +110,13 @@ def read_attributes(netlink: Netlink, name: str) -> dict[int, bytes]:
     return links.get(netlink, links.by_index() + attribute(links.IFLA_IFNAME, name_field(name) + b"\0")).attributes
 
 
-def index_and_name(message: bytes) -> tuple[int, str]:
-    """The index and name of the device in a link notification."""
+def index_and_names(message: bytes) -> list[int | str]:
+    """The index, the name and the alternative names of the device in a link notification."""
     link = links.parse(message)
-    return link.ifindex, os.fsdecode(link.attributes.get(links.IFLA_IFNAME, b"").rstrip(b"\0"))
+    properties = attributes(link.attributes.get(links.IFLA_PROP_LIST, b""))
+    names = [link.attributes.get(links.IFLA_IFNAME, b"")]
+    names += [name for kind, name in properties if kind == links.IFLA_ALT_IFNAME]
+    return [link.ifindex, *(os.fsdecode(name.rstrip(b"\0")) for name in names)]
 
 
 def owner_in(attrs: dict[int, bytes]) -> str:

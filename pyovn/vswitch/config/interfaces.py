@@ -187,12 +187,13 @@ def _correct_device(entry: PortState, port: BridgePort, device: DeviceChanged) -
         yield ShapeDevice(port.name, qos)
 
 
-def try_again(applied: AppliedConfig) -> None:
+def try_again(applied: AppliedConfig, still_absent: Container[str]) -> None:
     """Retry devices that could not be opened."""
     for state in applied.bridges.values():
-        for entry in state.missing.values():
-            applied.is_outdated |= not entry.awaits_reply
-            entry.refused = False
+        for name, entry in state.missing.items():
+            if not (entry.refused and name in still_absent):
+                applied.is_outdated |= not entry.awaits_reply
+                entry.refused = False
 
 
 def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: float, device: DeviceOpened) -> None:

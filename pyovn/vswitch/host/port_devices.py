@@ -296,7 +296,18 @@ class PortDevices:
         self._refusals.pop(name, None)
         self._fail(name, reason)
         await self._release(name, delete=False)
-        self._switch.receive(None, DevicesChanged(), self._now())
+        self._retry_ports({name})
+
+    def _retry_ports(self, changed: Collection[int | str] | None) -> None:
+        """Have the `Switch` retry its ports after a change of these devices, or of any if None.
+
+        A device that did not exist is worth another attempt only if it is among them.
+        """
+        absent: set[str] = set()
+        if changed is not None:
+            no_device = os.strerror(errno.ENODEV)
+            absent = {name for name, reason in self._refusals.items() if reason == no_device and name not in changed}
+        self._switch.receive(None, DevicesChanged(absent), self._now())
 
     async def _release(self, name: str, *, delete: bool) -> None:
         self.open.pop(name, None)
@@ -316,7 +327,7 @@ class PortDevices:
         ALL_PORTS_CHECKED.count += messages is None
         # Use names and ifindexes only to select the ports to check. Both can be reused, so the provider decides whether
         # a device is still the same.
-        keys = {key for reply in messages or () for key in netdev.index_and_name(reply.body)}
+        keys = {key for reply in messages or () for key in netdev.index_and_names(reply.body)}
         names = [
             name
             for name, device in self.open.items()
@@ -325,7 +336,7 @@ class PortDevices:
         for at in range(0, len(names), AT_ONCE):
             await self._check(names[at : at + AT_ONCE])
         if not failed or messages is None or not self._refusals.keys().isdisjoint(keys.difference(failed)):
-            self._switch.receive(None, DevicesChanged(), self._now())
+            self._retry_ports(None if messages is None else keys)
 
     async def _check(self, names: Sequence[str]) -> None:
         """Report the changes of open devices."""
