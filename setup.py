@@ -82,6 +82,7 @@ PROGRAMS = {
     "ovs-vsctl": "pyovn.programs.ovs_vsctl:main",
     "ovs-ofctl": "pyovn.programs.ovs_ofctl:main",
     "ovs-dpctl": "pyovn.programs.ovs_dpctl:main",
+    "ovsdb-client": "pyovn.programs.ovsdb_client:main",
     "ovn-detrace": "pyovn.programs.ovn_detrace:main",
     "ovs-pki": "pyovn.programs.ovs_pki:main",
     "ovn-debug": "pyovn.programs.ovn_debug:main",

@@ -49,6 +49,12 @@ COMMON = (
     Option("help", short="h", help="display this help message"),
     Option("version", short="V", help="display version information"),
 )
+REPLAY = (
+    Option("record", "optional", metavar="DIR", help="record all input from connections in a directory, for --replay"),
+    Option(
+        "replay", "optional", metavar="DIR", help="replay the input that --record has saved, without opening sockets"
+    ),
+)
 DAEMON = (
     Option("detach", help="run in the background; the command returns when the daemon is ready"),
     Option("no-chdir", help="do not change the working directory to /"),

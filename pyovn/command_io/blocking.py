@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 CHUNK = 256 * 1024
 QUIET_S = 0.005
 TIMED_OUT = "Connection timed out"
+UNKNOWN_REMOTE = posix.strerror(97)
 _ENDS = (b"}", b"\n")
 
 
@@ -232,7 +233,7 @@ def connect(
 
 def dial(remote: str, *, default_port: int, secure: Secure | None = None, timeout_s: float | None = None) -> socket:
     """The socket to the first reachable remote; see `connect`."""
-    reason = posix.strerror(97)
+    reason = UNKNOWN_REMOTE
     for part in remote.split(","):
         try:
             return _dial(part, default_port, secure, timeout_s)
@@ -245,7 +246,7 @@ def dial(remote: str, *, default_port: int, secure: Secure | None = None, timeou
                 else error.strerror or str(error)
             )
         except ValueError:
-            reason = posix.strerror(97)
+            reason = UNKNOWN_REMOTE
     raise ConnectError(reason)
 
 

@@ -7,7 +7,6 @@ from __future__ import annotations
 import logging
 import os
 import signal
-import time
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from typing import Any
@@ -38,10 +37,6 @@ def die_of(number: int) -> None:
     """End this process by the signal."""
     signal.signal(number, signal.SIG_DFL)
     os.kill(os.getpid(), number)
-
-
-def pause(seconds: float) -> None:
-    time.sleep(seconds)
 
 
 def follow(

@@ -27,9 +27,10 @@ from pyovn.ovsdb.serving.configuration import CLUSTERED, RELAY, Configuration, D
 from pyovn.ovsdb.serving.remotes import PLAIN, RemoteOptions, RemoteSpecError, check_spec, first_text
 from pyovn.ovsdb.serving.server import Server
 from pyovn.ovsdb.serving.source import Backup, Relay, Source
-from pyovn.ovsdb.storage.database_file import DatabaseFile, World, create_file, open_file, write_new
+from pyovn.ovsdb.storage.database_file import DatabaseFile, create_file, open_file, write_new
 from pyovn.ovsdb.storage.group_commit import GroupCommit, InBackground, Stage
 from pyovn.ovsdb.storage.sync_rules import never, sync_rule
+from pyovn.ovsdb.storage.world import World
 from pyovn.schemas import server as server_schema
 
 log = logging.getLogger("ovsdb_server")

@@ -20,8 +20,8 @@ from pyovn.core.transport import Transport
 from pyovn.daemons.link import Link, remotes_of
 from pyovn.openflow.channel import Channel
 from pyovn.ovsdb.client.replica import Replica
-from pyovn.ovsdb.storage.database_file import World
 from pyovn.ovsdb.storage.group_commit import InBackground
+from pyovn.ovsdb.storage.world import World
 
 
 class ProgramError(Exception):

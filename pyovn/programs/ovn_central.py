@@ -8,13 +8,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from pyovn import schemas
-from pyovn.cli.options import Option
+from pyovn.cli.options import REPLAY, Option
 from pyovn.command_io.ending import entry_point
 from pyovn.core.machine import NEVER
 from pyovn.daemons import ovn_northd, ovsdb_server_commands
 from pyovn.daemons.dbserver import DatabaseServer
 from pyovn.daemons.process import ProgramError
-from pyovn.daemons.real import replay_options
 from pyovn.daemons.real.program import Process, Program, run_program
 from pyovn.northd.northd import LOCK
 from pyovn.ovsdb.client.local import Local
@@ -31,7 +30,7 @@ OPTIONS = (
     Option("db-sb-file", "required", help="file of the southbound database"),
     Option("remote", "required", metavar="REMOTE", help="another remote where both databases are served"),
     Option("dry-run", help="start paused, and compile nothing until the command resume"),
-    *replay_options.OPTIONS,
+    *REPLAY,
 )
 
 REMOTES = (

@@ -2,42 +2,35 @@
 
 from __future__ import annotations
 
-import contextlib
-import logging
-import os
+import posix
 import sys
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, NoReturn
 
 from pyovn.cli.client import CommandError
-from pyovn.cli.getopt import OptionError
-from pyovn.cli.options import TLS, Options, parse_options
-from pyovn.cli.ovsdb_client.job import Asked, ClientConsole, OnNotification
-from pyovn.cli.ovsdb_client.program import NAME, carry_out, command_of, refusal, unsuitable, usage
+from pyovn.cli.options import DAEMON, LOGGING, REPLAY, TLS, parse_options
+from pyovn.cli.ovsdb_client.job import ClientConsole
+from pyovn.cli.ovsdb_client.program import NAME, carry_out, command_of, refusal, usage
 from pyovn.cli.ovsdb_client.program import OPTIONS as OWN_OPTIONS
 from pyovn.cli.version import version_text
-from pyovn.command_io.blocking import BlockingClient, CallError, ConnectError, connect, end_after
+from pyovn.command_io.blocking import UNKNOWN_REMOTE, CallError, ConnectError, end_after
 from pyovn.command_io.ending import end, entry_point
-from pyovn.command_io.follow import Killed, die_of, follow, pause
-from pyovn.core.paths import default_ovs_db, paths_of
-from pyovn.core.remote import WORD_OF_UNKNOWN
-from pyovn.daemons.link import remotes_of
-from pyovn.daemons.process import ProgramError
-from pyovn.daemons.real import logging as vlog
-from pyovn.daemons.real import replay_options
-from pyovn.daemons.real.program import configure_log, daemon_of
-from pyovn.runtime.io.loop import wall_s
-from pyovn.runtime.io.replay import TapeError
-from pyovn.runtime.io.storage import new_uuid
-from pyovn.runtime.process.daemonize import Daemon, complete, finish, start
-from pyovn.runtime.process.pidfile import DaemonError
+from pyovn.command_io.environment import environment
+from pyovn.command_io.plain_client import PlainClient
+from pyovn.core.paths import default_ovs_db
+from pyovn.core.role import reach_packages
 
+TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from pyovn.command_io.blocking import Secure
+    from collections.abc import Mapping, Sequence
+    from typing import NoReturn
 
-OPTIONS = (*OWN_OPTIONS, *replay_options.OPTIONS)
+    from pyovn.cli.options import Options
+    from pyovn.cli.ovsdb_client.job import Asked, OnNotification
+
+OPTIONS = (*OWN_OPTIONS, *REPLAY)
 
 RETRY_S = 0.5
+LASTING = ("monitor", "monitor-cond", "monitor-cond-since", "lock", "steal")
+WITH_ENGINE = ("backup", "restore", "convert", "needs-conversion")
 
 
 class _Unreachable(CommandError):
@@ -46,29 +39,23 @@ class _Unreachable(CommandError):
 
 @entry_point
 def main() -> NoReturn:
-    end(run(sys.argv[1:], os.environ))
+    end(run(sys.argv[1:], environment()))
 
 
 def run(arguments: Sequence[str], env: Mapping[str, str]) -> int:
     """Run the command line; returns the exit status."""
-    daemon = Daemon()
     try:
-        _run(arguments, env, daemon)
-    except (CommandError, OptionError, ProgramError, DaemonError, TapeError) as error:
+        _run(arguments, env)
+    except CommandError as error:
         return _refuse(str(error))
     except ConnectError as error:
         return _refuse(f"receive failed ({error})")
-    except Killed as killed:
-        finish(daemon)
-        die_of(killed.args[0])
     except KeyboardInterrupt:
         return 130
-    finally:
-        finish(daemon)
     return 0
 
 
-def _run(arguments: Sequence[str], env: Mapping[str, str], daemon: Daemon) -> None:
+def _run(arguments: Sequence[str], env: Mapping[str, str]) -> None:
     options = parse_options(arguments, OPTIONS)
     if "help" in options:
         sys.stdout.write(usage(OPTIONS))
@@ -81,31 +68,55 @@ def _run(arguments: Sequence[str], env: Mapping[str, str], daemon: Daemon) -> No
             raise CommandError(f"value {timeout} on -t or --timeout is invalid")
         end_after(int(timeout))
     name, remote, _ = command_of(options, default_ovs_db(env))
-    log = vlog.start_log(NAME)
-    _become(daemon, log, options, env)
-    while name == "wait" and "replay" not in options and "record" not in options:
+    process = _process_for(name, remote, options, env)
+    process.run(lambda: _carry_out_patiently(name, remote, options, process))
+
+
+def _process_for(name: str, remote: str, options: Options, env: Mapping[str, str]) -> PlainClient:
+    """Choose the kind of process. Most calls need none of a daemon's parts, whose import takes longer than they do."""
+    if name in LASTING:
+        from pyovn.runtime.process.lasting import restart_if_lean
+
+        restart_if_lean()
+    is_plain = name not in LASTING and name not in WITH_ENGINE and "ssl:" not in remote and "," not in remote
+    if is_plain and not options.of((*DAEMON, *LOGGING, *TLS, *REPLAY)):
+        return PlainClient()
+    reach_packages()
+    from pyovn.command_io.client_daemon import ClientDaemon
+
+    return ClientDaemon(options, env)
+
+
+def _carry_out_patiently(name: str, remote: str, options: Options, process: PlainClient) -> None:
+    while name == "wait" and not options.of(REPLAY):
         # Retry, because the server may not be running yet, or may restart.
-        with contextlib.suppress(_Unreachable, ConnectError):
-            _carry_out(name, remote, options, daemon, log)
+        try:
+            _carry_out(name, remote, options, process)
+        except (_Unreachable, ConnectError):
+            process.ready()
+            process.pause(RETRY_S)
+        else:
             return
-        complete(daemon)
-        pause(RETRY_S)
-    _carry_out(name, remote, options, daemon, log)
+    _carry_out(name, remote, options, process)
 
 
-def _carry_out(name: str, remote: str, options: Options, daemon: Daemon, log: vlog.Log) -> None:
-    client = _connect(remote, options)
-
-    def ready() -> None:
-        complete(daemon)
+def _carry_out(name: str, remote: str, options: Options, process: PlainClient) -> None:
+    try:
+        client = process.connect(remote)
+    except ConnectError as error:
+        kind = CommandError if error.log or str(error) == UNKNOWN_REMOTE else _Unreachable
+        raise kind(f'failed to connect to "{remote}" ({error})') from None
 
     def stay(notify: OnNotification, asked: Asked) -> None:
-        # For `lock` and `steal`, a lost connection is not an error: the lock is normally held until the server exits.
-        with contextlib.suppress(ConnectError) if name in ("lock", "steal") else contextlib.nullcontext():
-            follow(client, NAME, notify, asked, log=log, unixctl=options.last("unixctl", ""), ready=ready)
+        try:
+            process.follow(client, notify, asked)
+        except ConnectError:
+            # A lock is normally held until the server exits.
+            if name not in ("lock", "steal"):
+                raise
 
     try:
-        carry_out(options, remote, client, ClientConsole(_write, _read, wall_s, ready, stay))
+        carry_out(options, remote, client, ClientConsole(_write, _read, process.wall_s, process.ready, stay))
     except CallError as error:
         raise refusal(name, error.error) from None
     except ConnectError as error:
@@ -119,7 +130,7 @@ def _write(text: str) -> None:
     data = memoryview(text.encode(errors="surrogateescape"))
     try:
         while data:
-            data = data[os.write(sys.stdout.fileno(), data) :]
+            data = data[posix.write(sys.stdout.fileno(), data) :]
     except BrokenPipeError:
         raise
     except OSError as error:
@@ -131,63 +142,6 @@ def _read(name: str) -> bytes:
         return sys.stdin.buffer.read()
     with open(name, "rb") as file:
         return file.read()
-
-
-def _become(daemon: Daemon, log: vlog.Log, options: Options, env: Mapping[str, str]) -> None:
-    """Set up logging and detach as the options say; output still goes to the original streams."""
-    vlog.set_levels(log, "console:warn")
-    paths = paths_of(NAME, env)
-    configure_log(log, options, paths)
-    wanted = daemon_of(NAME, options, paths)
-    daemon.detach = wanted.detach
-    daemon.chdir = wanted.chdir
-    daemon.monitor = wanted.monitor
-    daemon.pidfile = wanted.pidfile
-    daemon.overwrite_pidfile = wanted.overwrite_pidfile
-    daemon.user = wanted.user
-    daemon.keeps_streams = True
-    start(daemon)
-
-
-def _connect(remote: str, options: Options) -> BlockingClient:
-    secure = None
-    if "ssl:" in remote:
-        from pyovn.command_io.ctl_tls import secure_with
-
-        secure = secure_with({option.name: options.last(option.name, "") for option in TLS if option.name in options})
-    try:
-        taped = replay_options.tape_of(options)
-        if taped is None:
-            return _first_suitable(remote, options, secure)
-        from pyovn.command_io.taped_socket import connect_taped
-
-        return connect_taped(taped, remote, secure)
-    except ConnectError as error:
-        for module, level, text in error.log:
-            logging.getLogger(module).log(vlog.LEVELS[level.lower()], "%s", text)
-        kind = CommandError if error.log or str(error) == WORD_OF_UNKNOWN else _Unreachable
-        raise kind(f'failed to connect to "{remote}" ({error})') from None
-
-
-def _first_suitable(remote: str, options: Options, secure: Secure | None) -> BlockingClient:
-    """Connect to the server.
-
-    Of several remotes, choose one that is connected to its cluster and, if required, is the leader.
-    """
-    remotes = remotes_of(remote, new_uuid())
-    if len(remotes) < 2:
-        return connect(remote, secure=secure)
-    for each in remotes:
-        try:
-            client = connect(each, secure=secure)
-            problem = ConnectError(unsuitable(options, client))
-        except ConnectError as error:
-            problem = error
-            continue
-        if not str(problem):
-            return client
-        client.close()
-    raise problem
 
 
 def _refuse(text: str) -> int:

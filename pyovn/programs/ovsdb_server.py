@@ -7,11 +7,10 @@ import os
 import sys
 from dataclasses import replace as with_fields
 
-from pyovn.cli.options import Option
+from pyovn.cli.options import REPLAY, Option
 from pyovn.cli.version import version_text
 from pyovn.command_io.ending import entry_point
 from pyovn.daemons import ovsdb_server
-from pyovn.daemons.real import replay_options
 from pyovn.daemons.real.program import MANY, Process, Program, run_program, run_until_child_ends
 from pyovn.replacement import ORIGINAL
 from pyovn.replacement.clustered import hand_over
@@ -20,7 +19,7 @@ from pyovn.runtime.process.restart_state import Memory
 OPTIONS = (
     *ovsdb_server.OPTIONS,
     Option("run", "required", metavar="COMMAND", help="run a command once the server listens, and exit when it ends"),
-    *replay_options.OPTIONS,
+    *REPLAY,
 )
 
 log = logging.getLogger("ovsdb_server")

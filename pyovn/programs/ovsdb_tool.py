@@ -10,11 +10,10 @@ from contextlib import contextmanager
 from pyovn import schemas
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import listing, parse_options
-from pyovn.cli.ovsdb_tool import OPTIONS, PROGRAM, Invocation, run
+from pyovn.cli.ovsdb_tool import OPTIONS, PROGRAM, Invocation, may_log, run
 from pyovn.cli.version import version_text
 from pyovn.command_io.ending import entry_point
 from pyovn.core import paths
-from pyovn.daemons.real import logging as vlog
 from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.io.private_files import permissions_of
 from pyovn.runtime.io.storage import disk_world
@@ -25,8 +24,9 @@ def main(argv: Sequence[str] | None = None) -> int:
     """Entry point: takes the arguments without the program's name, returns the exit status."""
     try:
         given = parse_options(sys.argv[1:] if argv is None else argv, OPTIONS)
-        vlog.set_all_levels(vlog.start_log(PROGRAM), given.all("verbose"))
-    except (OptionError, vlog.VlogError) as error:
+        if "verbose" in given or may_log(given.operands):
+            _start_log(given.all("verbose"))
+    except OptionError as error:
         sys.stderr.write(f"{PROGRAM}: {error}\n")
         return 1
     if "version" in given or "option" in given:
@@ -51,6 +51,15 @@ def main(argv: Sequence[str] | None = None) -> int:
     )
     with _no_wider_than(given.operands[1:]):
         return run(["help"] if "help" in given else given.operands, invocation, sys.stderr)
+
+
+def _start_log(levels: Sequence[str]) -> None:
+    from pyovn.daemons.real import logging as vlog
+
+    try:
+        vlog.set_all_levels(vlog.start_log(PROGRAM), levels)
+    except vlog.VlogError as error:
+        raise OptionError(str(error)) from None
 
 
 @contextmanager

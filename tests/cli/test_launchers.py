@@ -126,11 +126,18 @@ def test_the_cni_plugin_starts_without_the_slow_parts_of_the_standard_library() 
     }
 
 
+def test_ovsdb_tool_answers_a_probe_without_the_database_engine_or_the_log() -> None:
+    call = "from pyovn.programs.ovsdb_tool import main; assert main(['compare-versions', '1.0.0', '<', '2.0.0']) == 0"
+    code = f"import sys; sys.path.append({str(ROOT)!r}); {call}; print(*sys.modules)"
+    loaded = subprocess.run([sys.executable, "-I", "-c", code], capture_output=True, text=True, check=True).stdout
+    assert not {"pyovn.ovsdb.engine.database", "logging"} & set(loaded.split())
+
+
 def test_database_commands_start_without_the_slow_parts_of_the_standard_library() -> None:
     names = "programs.ovn_nbctl programs.ovs_vsctl command_io.ctl_client cli.ctl.session cli.ctl.database cli.ctl.show"
     names += (
         " schemas.vswitch_settings schemas.nb_settings cli.nbctl.port packet.address_list programs.ovs_ofctl "
-        "cli.ofctl.dump"
+        "cli.ofctl.dump programs.ovsdb_client"
     )
     code = f"import sys; sys.path.append({str(ROOT)!r}); import {', '.join(f'pyovn.{name}' for name in names.split())}"
     code += "; pyovn.command_io.ctl_client.limit(100); print(*sys.modules)"

@@ -10,8 +10,9 @@ import pytest
 
 from pyovn import schemas
 from pyovn.cli.ovsdb_tool import COMMANDS, Invocation, run
-from pyovn.ovsdb.storage.database_file import World, open_file
+from pyovn.ovsdb.storage.database_file import open_file
 from pyovn.ovsdb.storage.log import encode
+from pyovn.ovsdb.storage.world import World
 from pyovn.programs.ovsdb_tool import main
 from tests.ovsdb.memory_storage import MemoryStorage
 from tests.ovsdb.raft_logs import entry, file_of

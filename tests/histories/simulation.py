@@ -9,7 +9,7 @@ import uuid
 from random import Random
 
 from pyovn.core.machine import NEVER
-from pyovn.ovsdb.storage.database_file import World
+from pyovn.ovsdb.storage.world import World
 from pyovn.runtime.io.loop import READ_SIZE
 
 TURN_S = 0.001

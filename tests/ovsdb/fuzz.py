@@ -20,8 +20,9 @@ from pyovn.core.machine import Opened
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.protocol.jsonrpc import Framer, Notify, ProtocolError, Request, decode, encode
 from pyovn.ovsdb.serving.server import Server
-from pyovn.ovsdb.storage.database_file import World, create_file, load, open_file
+from pyovn.ovsdb.storage.database_file import create_file, load, open_file
 from pyovn.ovsdb.storage.log import Total
+from pyovn.ovsdb.storage.world import World
 from tests.ovsdb.memory_storage import MemoryStorage
 from tests.ovsdb.sample import (
     SCHEMA,

@@ -11,7 +11,8 @@ from typing import Any
 import pytest
 
 from pyovn.ovsdb.protocol.wire import transact_json
-from pyovn.ovsdb.storage.database_file import DatabaseFile, World, create_file, open_file
+from pyovn.ovsdb.storage.database_file import DatabaseFile, create_file, open_file
+from pyovn.ovsdb.storage.world import World
 from pyovn.runtime.io.storage import Disk
 from tests.ovsdb.reference import output, program
 from tests.ovsdb.sample import TABLES, counting_uuids, sample_schema

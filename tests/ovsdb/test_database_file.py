@@ -14,8 +14,9 @@ from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.protocol.wire import transact_json
-from pyovn.ovsdb.storage.database_file import World, converted, create_file, load, open_file
+from pyovn.ovsdb.storage.database_file import converted, create_file, load, open_file
 from pyovn.ovsdb.storage.log import encode
+from pyovn.ovsdb.storage.world import World
 from tests.ovsdb.memory_storage import MemoryStorage
 from tests.ovsdb.sample import TABLES, contents, counting_uuids, run, sample_schema
 from tests.ovsdb.strategies import operations

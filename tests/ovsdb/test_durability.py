@@ -14,7 +14,8 @@ import pytest
 
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.storage.database_file import DatabaseFile, World, create_file, load, open_file
+from pyovn.ovsdb.storage.database_file import DatabaseFile, create_file, load, open_file
+from pyovn.ovsdb.storage.world import World
 from tests.ovsdb.crash_storage import CrashStorage, Fault, Inode, Killed
 from tests.ovsdb.memory_storage import MemoryStorage
 from tests.ovsdb.sample import TABLES, counting_uuids, run, sample_schema

@@ -15,9 +15,10 @@ from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.engine.database import Committed
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.protocol.jsonrpc import Reply, Request
-from pyovn.ovsdb.storage.database_file import World, create_file, load, open_file
+from pyovn.ovsdb.storage.database_file import create_file, load, open_file
 from pyovn.ovsdb.storage.group_commit import Stage
 from pyovn.ovsdb.storage.sync_rules import OPT_OUT, sync_rule
+from pyovn.ovsdb.storage.world import World
 from pyovn.schemas import sb
 from tests.ovsdb.memory_storage import MemoryStorage
 from tests.ovsdb.sample import TABLES, check_integrity, contents, counting_uuids, run, sample_schema

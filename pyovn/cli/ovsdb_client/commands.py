@@ -2,24 +2,25 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Callable, Sequence
-from functools import partial
-from typing import Any
-
 from pyovn.cli import operations as ops
 from pyovn.cli.client import CommandError
-from pyovn.cli.ovsdb_client.job import Job, RpcClient
+from pyovn.cli.ovsdb_client.job import json_in
 from pyovn.cli.ovsdb_client.watch import cell, monitor, monitor_cond, monitor_cond_since
 from pyovn.cli.table import Cell, Grid, json_text, word
-from pyovn.core.management import MANY
 from pyovn.ovsdb.data.types import column_of_json
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from typing import Any
+
+    from pyovn.cli.ovsdb_client.job import Job, RpcClient
+
+    Run = Callable[[Job], None]
+
+MANY = 1000
 LOCK_POLL_S = 3600.0
 ABORTED = {"error": "aborted", "details": "aborted by request"}
-
-
-Run = Callable[[Job], None]
 
 
 def database_names(client: RpcClient) -> list[str]:
@@ -90,10 +91,7 @@ def _query(job: Job) -> None:
 
 
 def _transaction(job: Job) -> list[Any]:
-    try:
-        transaction = json.loads(job.words[0])
-    except ValueError as error:
-        raise CommandError(f'"{job.words[0]}": {error}') from None
+    transaction = json_in(job.words[0])
     if not isinstance(transaction, list) or not transaction:
         raise CommandError("not a valid OVSDB query")
     return transaction
@@ -148,6 +146,8 @@ def _schema_file(job: Job) -> dict[str, Any]:
     """Read the schema file, or use the built-in schema of that name if the file is missing. For a clustered database,
     ephemeral columns are made persistent, because a cluster does not support them.
     """
+    import json
+
     from pyovn.ovsdb.data.schema_json import schema_from_json
     from pyovn.ovsdb.errors import OvsdbError
     from pyovn.ovsdb.storage.cluster_file import without_ephemeral
@@ -193,6 +193,8 @@ def _wait(job: Job) -> None:
 
 def _lock(method: str) -> Run:
     def call(job: Job) -> None:
+        from functools import partial
+
         job.request_db_change_notifications()
         _send_lock_request(job, method, job.words)
         if method == "unlock":

@@ -2,38 +2,55 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any, Protocol
-
 from pyovn.cli import operations as ops
 from pyovn.cli.client import CommandError
-from pyovn.cli.options import Options
-from pyovn.cli.table import Grid, Style, escaped, json_text, render
+from pyovn.cli.table import escaped, json_text, render
+from pyovn.core.json_values import value_of
+from pyovn.core.value import Value
 
-OnNotification = Callable[[str, Any], None]
-"""A callback that receives a notification's method and parameters."""
-Asked = Mapping[str, tuple[Callable[[list[str]], str], int]]
-"""Management commands by name, each with its handler and number of arguments."""
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping, Sequence
+    from typing import Any, Protocol
+
+    from pyovn.cli.options import Options
+    from pyovn.cli.table import Grid, Style
+
+    OnNotification = Callable[[str, Any], None]
+    """A callback that receives a notification's method and parameters."""
+    Asked = Mapping[str, tuple[Callable[[list[str]], str], int]]
+    """Management commands by name, each with its handler and number of arguments."""
+
+    class RpcClient(Protocol):
+        """A JSON-RPC session with a server."""
+
+        notifications: list[tuple[str, object]]
+
+        def call(self, method: str, params: Any, /) -> object:
+            """The result of a request."""
+
+        def ask(self, method: str, params: Any, /) -> int:
+            """Send a request; returns its number for `answer`."""
+
+        def answer(self, ident: int, /) -> object:
+            """Wait for the reply to a request."""
+
+        def wait(self, seconds: float, /) -> object:
+            """Return when a notification has arrived, or after `seconds`."""
 
 
-class RpcClient(Protocol):
-    """A JSON-RPC session with a server."""
+def json_in(argument: str) -> Any:
+    """The JSON value in an argument."""
+    try:
+        return value_of(argument)
+    except ValueError:
+        # Only the `json` module, which is slow to import, can say what is wrong.
+        import json
 
-    notifications: list[tuple[str, object]]
-
-    def call(self, method: str, params: Any, /) -> object:
-        """The result of a request."""
-
-    def ask(self, method: str, params: Any, /) -> int:
-        """Send a request; returns its number for `answer`."""
-
-    def answer(self, ident: int, /) -> object:
-        """Wait for the reply to a request."""
-
-    def wait(self, seconds: float, /) -> object:
-        """Return when a notification has arrived, or after `seconds`."""
+    try:
+        return json.loads(argument)
+    except (ValueError, RecursionError) as error:
+        raise CommandError(f'"{argument}": {error}') from None
 
 
 def database_states(client: RpcClient) -> dict[str, dict[str, Any]]:
@@ -49,8 +66,7 @@ def database_states(client: RpcClient) -> dict[str, dict[str, Any]]:
     return {row["name"]: row for row in results[0]["rows"]}
 
 
-@dataclass(frozen=True, slots=True)
-class ClientConsole:
+class ClientConsole(Value, frozen=True):
     """The I/O functions that a command uses."""
 
     write: Callable[[str], object]
@@ -66,8 +82,7 @@ class ClientConsole:
     """
 
 
-@dataclass(frozen=True, slots=True)
-class Job:
+class Job(Value, frozen=True):
     """A command in progress: its connection, its database ("" for a command on the server), its arguments, its output
     style.
     """
@@ -92,7 +107,7 @@ class Job:
         table = render(grid, self.style)
         if self.style.format == "json":
             self.console.write(
-                json_text({"caption": caption, **json.loads(table)}, self.style.pretty) + "\n" if caption else table
+                json_text({"caption": caption, **value_of(table)}, self.style.pretty) + "\n" if caption else table
             )
             return
         if self.style.format == "html":

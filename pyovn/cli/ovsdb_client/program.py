@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any
-
 from pyovn.cli.client import CommandError
 from pyovn.cli.options import COMMON, DAEMON, LOGGING, TLS, Option, Options
 from pyovn.cli.ovsdb_client.commands import COMMANDS, HELP, database_names
-from pyovn.cli.ovsdb_client.job import ClientConsole, Job, RpcClient, database_states
+from pyovn.cli.ovsdb_client.job import Job, database_states
 from pyovn.cli.table import Style, json_text
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any
+
+    from pyovn.cli.ovsdb_client.job import ClientConsole, RpcClient
 
 NAME = "ovsdb-client"
 OPTIONS = (

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-import json
-from datetime import UTC, datetime
-from typing import Any
-
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl import datum, datum_text
-from pyovn.cli.ovsdb_client.job import Job
+from pyovn.cli.ovsdb_client.job import json_in
 from pyovn.cli.table import Cell, Grid, word
 from pyovn.ovsdb.data.types import Column, column_of_json
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+    from pyovn.cli.ovsdb_client.job import Job
 
 NO_TRANSACTION = "00000000-0000-0000-0000-000000000000"
 EVENTS = ("initial", "insert", "delete", "modify")
@@ -38,10 +40,7 @@ def monitor_cond_since(job: Job) -> None:
 
 
 def _conditions(text: str) -> list[Any]:
-    try:
-        conditions = json.loads(text)
-    except ValueError as error:
-        raise CommandError(f'"{text}": {error}') from None
+    conditions = json_in(text)
     if not isinstance(conditions, list):
         raise CommandError(f'"{text}": a JSON array was expected')
     return conditions
@@ -133,6 +132,8 @@ def _request(
 def _show(job: Job, types: dict[str, dict[str, Column]], updates: Any, arrival: str) -> None:
     """Print updates; `arrival` is the action shown for a new row, "initial" or "insert"."""
     if "timestamp" in job.options:
+        from datetime import UTC, datetime
+
         job.console.write(
             datetime.fromtimestamp(job.console.wall_s(), UTC).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3] + "\n"
         )

@@ -2,15 +2,8 @@
 
 from __future__ import annotations
 
-from pyovn.cli.options import Option, Options
+from pyovn.cli.options import Options
 from pyovn.runtime.io.replay import Player, Recorder, TapeError
-
-OPTIONS = (
-    Option("record", "optional", metavar="DIR", help="record all input from connections in a directory, for --replay"),
-    Option(
-        "replay", "optional", metavar="DIR", help="replay the input that --record has saved, without opening sockets"
-    ),
-)
 
 
 def tape_of(options: Options) -> Recorder | Player | None:

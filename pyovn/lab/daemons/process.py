@@ -26,7 +26,7 @@ from pyovn.lab.unix.shell import Shell
 from pyovn.lab.world import World
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.protocol.reconnect import State
-from pyovn.ovsdb.storage import database_file
+from pyovn.ovsdb.storage.world import World as StoredWorld
 
 M = TypeVar("M", covariant=True)
 
@@ -55,9 +55,9 @@ class Host(Protocol):
         """Tell clients that are waiting to reconnect that a process has begun to listen."""
 
 
-def stored_world(host: Host) -> database_file.World:
+def stored_world(host: Host) -> StoredWorld:
     """The disk, clock and uuid source for a host's databases."""
-    return database_file.World(host.disk, host.new_uuid, host.wall_ms, schemas.classes_for)
+    return StoredWorld(host.disk, host.new_uuid, host.wall_ms, schemas.classes_for)
 
 
 class LabLoop:

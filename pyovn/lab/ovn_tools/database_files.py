@@ -14,8 +14,9 @@ from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.row import schema_of
-from pyovn.ovsdb.storage.database_file import World, converted, load
+from pyovn.ovsdb.storage.database_file import converted, load
 from pyovn.ovsdb.storage.log import Contents
+from pyovn.ovsdb.storage.world import World
 from pyovn.schemas import nb, sb
 
 if TYPE_CHECKING:

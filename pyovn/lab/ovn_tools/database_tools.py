@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from contextlib import ExitStack
 from posixpath import basename
+from typing import TYPE_CHECKING
 
 from pyovn import schemas
 from pyovn.cli import ovsdb_tool as tool
 from pyovn.cli import vsctl
 from pyovn.cli.client import ServerError
 from pyovn.cli.options import parse_options
-from pyovn.cli.ovsdb_client.job import Asked, ClientConsole, OnNotification
+from pyovn.cli.ovsdb_client.job import ClientConsole
 from pyovn.cli.ovsdb_client.program import OPTIONS, carry_out, command_of, refusal, usage
 from pyovn.core.number import whole_number
 from pyovn.lab.databases import PLACES, LabClient
@@ -18,6 +19,9 @@ from pyovn.lab.ovn_tools.database_files import stored
 from pyovn.lab.ovn_tools.run import NodeRun, outcome_of
 from pyovn.lab.unix.shell.arguments import ToolError
 from pyovn.lab.unix.shell.jobs import Job
+
+if TYPE_CHECKING:
+    from pyovn.cli.ovsdb_client.job import Asked, OnNotification
 
 FIXED = "the databases of simulated daemons keep their schemas"
 HINT = "ovsdb-client: runs in the background; `fg` stops it and shows the changes\n"

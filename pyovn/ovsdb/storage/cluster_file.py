@@ -18,9 +18,10 @@ from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.storage.cluster_log import ClusterLog, Record
-from pyovn.ovsdb.storage.database_file import World, converted, database_of, write_new
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, decode, encode, records
+from pyovn.ovsdb.storage.database_file import converted, database_of, write_new
+from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, decode, encode
 from pyovn.ovsdb.storage.record import snapshot
+from pyovn.ovsdb.storage.world import World
 
 Entry = tuple[Any, Any]
 """The `data` of a Raft log entry: (schema, transaction), either of which may be None."""
@@ -84,13 +85,6 @@ def join_cluster(world: World, path: str, name: str, address: str, *, remotes: l
     """
     header = {"server_id": world.new_uuid(), "local_address": address, "name": name, "remote_addresses": remotes}
     write_new(world.storage, path, encode(header | ({"cluster_id": cluster} if cluster else {}), CLUSTER_MAGIC))
-
-
-def read_header(data: bytes, name: str) -> dict[str, Any]:
-    """Decode the first record of a clustered file, which identifies the server and its cluster."""
-    for record, _ in records(data, name, magic=CLUSTER_MAGIC):
-        return record
-    raise OvsdbError("ovsdb error", f"{name}: the file has no header record")
 
 
 def standalone_file(world: World, data: bytes, name: str) -> bytes:

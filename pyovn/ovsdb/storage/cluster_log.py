@@ -128,3 +128,10 @@ def _is_same(one: Record, other: Record) -> bool:
     A snapshot, which has no `index`, replaces all earlier entries, so only its term can be compared.
     """
     return one == other if "index" in one and "index" in other else bool(one["term"] == other["term"])
+
+
+def read_header(data: bytes, name: str) -> dict[str, Any]:
+    """Decode the first record of a clustered file, which identifies the server and its cluster."""
+    for record, _ in records(data, name, magic=CLUSTER_MAGIC):
+        return record
+    raise OvsdbError("ovsdb error", f"{name}: the file has no header record")

@@ -8,8 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import io
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Generator, Iterable, Iterator
 from functools import partial
 from typing import Any, BinaryIO, NamedTuple
 
@@ -26,32 +25,16 @@ from pyovn.ovsdb.engine.tabledata import TableData
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.row import Table, make, tables_for
 from pyovn.ovsdb.storage.group_commit import GroupCommit, Stage
-from pyovn.ovsdb.storage.log import Contents, File, Log, Reader, Storage, Total, decode, encode, records
+from pyovn.ovsdb.storage.log import Contents, File, Log, Reader, Storage, Total, decode, encode
 from pyovn.ovsdb.storage.record import pieces_of_file, record_of, row_from_json, snapshot, snapshot_pieces
 from pyovn.ovsdb.storage.sync_rules import SyncRule, never
-
-Classes = Mapping[str, type[Table]]
-FindClasses = Callable[[DatabaseSchema], Classes]
-"""Returns the row classes for a schema."""
-
+from pyovn.ovsdb.storage.world import FindClasses, World, io_error, read_bytes
 
 LATE_RECORDS = 100
 """How many of the records that were committed during a compaction are copied to the new file in one step."""
 
 BATCH = 100
 """If a record has more rows than this for one table, its inserted rows are decoded in batches."""
-
-
-@dataclass(frozen=True, slots=True)
-class World:
-    """The environment that a stored database depends on: the file system, a uuid generator, a clock in milliseconds,
-    and row classes.
-    """
-
-    storage: Storage
-    new_uuid: Callable[[], str]
-    now_ms: Callable[[], int]
-    classes: FindClasses = lambda schema: tables_for(schema)
 
 
 class DatabaseFile:
@@ -227,7 +210,7 @@ def create_file(world: World, path: str, schema: DatabaseSchema) -> None:
 def load(world: World, path: str) -> tuple[Database, Contents]:
     """Load the database in a file read-only: the file is not locked, and commits are not written to it."""
     found: list[dict[str, Any]] = []
-    loaded = _load(world, io.BytesIO(_read(world.storage, path)), path, found.append)
+    loaded = _load(world, io.BytesIO(read_bytes(world.storage, path)), path, found.append)
     return loaded.database, Contents(found, loaded.end, loaded.last, loaded.warning)
 
 
@@ -290,24 +273,10 @@ def _unknown_table_in(record: dict[str, Any], database: Database) -> OvsdbError 
 
 def read_file(storage: Storage, path: str, *, members: type = object) -> Contents:
     """Read a file's records. Raises `OvsdbError` if it lacks even the schema. See `log.decode` for `members`."""
-    contents = decode(_read(storage, path), path, members=members)
+    contents = decode(read_bytes(storage, path), path, members=members)
     if not contents.records:
         raise OvsdbError("ovsdb error", f"{path}: the file has no schema record")
     return contents
-
-
-def read_schema(storage: Storage, path: str) -> DatabaseSchema:
-    """Read only the schema of a file, so that damage in later records does not matter."""
-    for record, _ in records(_read(storage, path), path):
-        return schema_from_json(record)
-    raise OvsdbError("ovsdb error", f"{path}: the file has no schema record")
-
-
-def _read(storage: Storage, path: str) -> bytes:
-    try:
-        return storage.read(path)
-    except OSError as error:
-        raise io_error(path, "open failed", error) from None
 
 
 def lock_file(storage: Storage, path: str) -> Callable[[], None]:
@@ -379,11 +348,6 @@ def _write(file: File, data: bytes) -> None:
     """Write to a file and sync it."""
     file.append(data)
     file.sync()
-
-
-def io_error(path: str, what: str, error: OSError) -> OvsdbError:
-    """An `OSError` as an `OvsdbError`."""
-    return OvsdbError("I/O error", f"{path}: {what}", io_error=error.strerror or str(error))
 
 
 # Replaying a file's records into rows

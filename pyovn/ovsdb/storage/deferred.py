@@ -20,8 +20,9 @@ from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.engine.tabledata import Link, TableData
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.row import Table
-from pyovn.ovsdb.storage.database_file import BATCH, World, empty_database, new_rows, replay_row, replayed
+from pyovn.ovsdb.storage.database_file import BATCH, empty_database, new_rows, replay_row, replayed
 from pyovn.ovsdb.storage.log import Contents
+from pyovn.ovsdb.storage.world import World
 
 _OPTIONAL_REFERENCE = tuple[Literal["uuid", "set"], str | tuple[()]]
 _OPTIONAL_STRING = str | tuple[Literal["set"], tuple[()]]

@@ -18,8 +18,8 @@ from typing import BinaryIO
 
 from pyovn.core.file_text import text_of
 from pyovn.core.paths import lock_file_of
-from pyovn.ovsdb.storage.database_file import FindClasses, World
 from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
+from pyovn.ovsdb.storage.world import FindClasses, World
 from pyovn.runtime.io.folders import sync_folder
 from pyovn.runtime.io.private_files import permissions_of
 
