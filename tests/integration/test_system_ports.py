@@ -193,9 +193,10 @@ def test_port_without_a_device_is_retried_only_when_its_own_device_appears(veths
     veths.vsctl("a", "--no-wait", *(word for name in stale for word in ("--", "add-port", "br0", name)))
     eventually(lambda: "No such device" in interface(veths, "gone99", "error"))
     before = requests()
-    veths.run("ip", "link", "add", "gone0", "up", "type", "veth", "peer", "name", "other", host="a")
+    veths.run("ip", "link", "add", "gone0", "up", "type", "veth", "peer", "name", "end0", host="a")
     eventually(lambda: interface(veths, "gone0", "error") == "[]")
-    veths.run("ip", "link", "set", "other", "up", host="a")
+    # Both ends of one veth in the bridge would be a loop, which outlasts the test.
+    veths.run("ip", "link", "add", "other", "up", "type", "veth", "peer", "name", "end1", host="a")
     veths.run("ip", "link", "property", "add", "dev", "other", "altname", "gone1", host="a")
     eventually(lambda: interface(veths, "gone1", "error") == "[]")
     assert requests() - before < len(stale)
