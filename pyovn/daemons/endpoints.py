@@ -57,6 +57,8 @@ class Endpoints:
         self.open: dict[str, Endpoint] = {}
         self.inherited: dict[str, Remote] = {}
         """The remotes of the command line that name an inherited socket."""
+        self.opens_all = False
+        """Whether a relay opens all listeners of its source's rows, because the source itself opens none."""
         self.service = Service(network, server)
         self.service.on_closed = self._session_closed
         self.service.is_answering = server.is_answering
@@ -77,7 +79,7 @@ class Endpoints:
         databases = self._databases()
         self._read = {name: _position(databases, name) for name in databases_of(self.remotes)}
         relayed = [name for name, served in self._server.databases.items() if served.forward]
-        wanted = wanted_remotes(self.remotes, databases, relayed)
+        wanted = wanted_remotes(self.remotes, databases, () if self.opens_all else relayed)
         for remote in [remote for remote in self.open if remote not in wanted]:
             self._close(self.open.pop(remote))
         for remote, options in wanted.items():

@@ -9,7 +9,7 @@ from functools import partial
 from pyovn.cli.options import Option
 from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
-from pyovn.core.management import CommandError, Later
+from pyovn.core.management import SET_REMOTES, CommandError, Later
 from pyovn.core.paths import default_nb_db, default_sb_db
 from pyovn.daemons.expiry import ExpiryWatch
 from pyovn.daemons.problem_log import ProblemLog
@@ -193,6 +193,13 @@ def setup(process: DaemonProcess) -> Northd:
     )
     machine = drive(process, *replicas, replicas[1].want_lock)
     process.loop.add(ExpiryWatch(process))
+
+    def set_remotes(words: Sequence[str]) -> str:
+        for replica, remotes in zip(replicas, words, strict=True):
+            replica.set_remotes(process.remotes(remotes))
+        return ""
+
+    process.commands.register(SET_REMOTES, set_remotes, min_args=2, max_args=2, usage="NB SB")
     offer_why(process, machine, (northbound, southbound))
     offer_previews(process, machine, (northbound, southbound))
     return machine

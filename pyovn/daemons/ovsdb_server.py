@@ -39,6 +39,7 @@ OPTIONS = (
     Option(
         "keep-history", help="keep recent changes, so that reconnecting clients receive only those that they missed"
     ),
+    Option("all-connections", help="as a relay, also open those listeners of the database that have no role"),
     Option(
         "outgoing-private-key",
         "required",
@@ -70,6 +71,7 @@ def setup(process: DaemonProcess, memory: RestartState | None = None) -> Databas
     register(process.commands, server_commands)
     process.commands.register(REVOCATION_FILE, lambda _: f"{process.network.tls.revocation_file}\n")
     process.loop.add(ExpiryWatch(process))
+    databases.endpoints.opens_all = "all-connections" in process.options
     databases.endpoints.inherited = {
         text: remote for text in process.options.all("remote") if (remote := inherited_socket(text))
     }

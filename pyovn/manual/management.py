@@ -326,11 +326,12 @@ _DUMMY = {
 _REVOCATION = {
     "ovsdb-server/get-revocation-file": "Print the file that lists the revoked certificates, which the server refuses."
 }
+_REMOTES = {"set-remotes NB SB": "Use these lists of remotes for the two databases, until the daemon restarts."}
 _OWN = "Commands of this daemon"
 
 COMMANDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
     "ovsdb-server": {_OWN: _DATABASES | _CERTIFICATES | _REVOCATION},
-    "ovn-northd": {_OWN: _STANDBY | _SOUTHBOUND | _WRITER | _NORTHD | _CERTIFICATES | _STOPWATCHES},
+    "ovn-northd": {_OWN: _STANDBY | _SOUTHBOUND | _WRITER | _NORTHD | _REMOTES | _CERTIFICATES | _STOPWATCHES},
     "ovn-central": {"Databases": _DATABASES, "Compilation": _STANDBY | _SOUTHBOUND | _WRITER | _NORTHD | _STOPWATCHES},
     "ovn-controller": {_OWN: _CONTROLLER | _WRITER | _CERTIFICATES | _STOPWATCHES},
     "ovn-controller-vtep": {

@@ -19,7 +19,12 @@ from pyovn.core.number import whole_number
 from pyovn.core.remote import bracketed
 from pyovn.runtime.io.folders import make_folders
 from pyovn.schemas.vswitch_settings import HostIds
-from pyovn.services import commands, invitation_server, invite, keys, renewal, service, standby, systemd
+from pyovn.services import commands, identity, invitation_server, invite, keys, renewal, service, standby, systemd
+from pyovn.services.backup import back_up
+from pyovn.services.central_node import OF_THIS_CALL
+from pyovn.services.cluster import daemons as of_members
+from pyovn.services.cluster import growth, removal
+from pyovn.services.cluster.member import Member, member_file, read_member
 from pyovn.services.command_line import (
     check_restart,
     check_start,
@@ -33,10 +38,12 @@ from pyovn.services.command_line import (
 from pyovn.services.commands import ServiceError, say, warn
 from pyovn.services.database_files import check_backup, replace_file
 from pyovn.services.exclusive import exclusive, uninterrupted
-from pyovn.services.invitation import Token, parse_token, read_token
-from pyovn.services.join import Membership, external_id, need_space, redeem, vsctl
+from pyovn.services.invitation import HOST, HOST_NAME, MEMBER, Token, parse_token, read_token
+from pyovn.services.join import Membership, external_id, is_free_name, need_space, redeem, redeem_as_client, vsctl
+from pyovn.services.listener_conflicts import refuse_shared_port
 from pyovn.services.listener_warnings import switch_listener_warnings
 from pyovn.services.remove_host import remove_host
+from pyovn.services.restore import restore
 from pyovn.services.southbound import Database
 from pyovn.services.tunnel_endpoint import LOOPBACK, check_options, check_own, choose_endpoint
 
@@ -65,6 +72,8 @@ Other commands:
 
 Certificates and hosts, on the central node:
   invite HOST         enable TLS and RBAC for hosts, and print a one-time token for HOST
+  invite --northbound NAME
+                      the same for a client of the northbound database, such as the CNI plugin
   list-invitations    print the unused invitations
   cancel-invitation HOST
                       make the unused tokens for HOST invalid
@@ -72,13 +81,23 @@ Certificates and hosts, on the central node:
   list-certificates   print when the certificates of the CAs, this node and the hosts expire
   renew-central       renew the certificates of the CAs and this node, and let hosts renew theirs
 
-On a host:
-  join TOKEN          join as the invited host, with a new key and certificate; - reads the token from standard input
+Clusters and backups, on a central node:
+  invite --central NAME
+                      print a token for another central node; the first one that is used makes this node a cluster
+  list-members        print the cluster's members, and whether they are present
+  remove-member NAME  take a living or dead member out of the cluster; NAME can also be its address
+  recover-cluster     make this member the only central node, when the majority is lost for good
+  create-cluster IP   restart this node as a cluster of one; the first token of invite --central runs this
+  backup FILE         write the databases, certificates and settings of this node into one file
+  restore FILE        make this machine the central node of that backup; the files that it replaces are kept
+
+On an invited machine:
+  join TOKEN          join as what the token is for, with a new key and certificate; - reads it from standard input
   renew-host          renew this host's certificates, after renew-central; --db-sb-addr=IP names the central node
 
 Options:
-  --enable                            start_northd, start_controller, start_sb_relay_ovsdb, join: start it under
-                                      systemd, now and at every boot
+  --enable                            start_northd, start_controller, start_sb_relay_ovsdb, join, restore: start it
+                                      under systemd, now and at every boot
   --db-sb-create-insecure-remote=yes  let hosts connect by TCP without TLS (port 6642); also --db-nb-... (port 6641)
   --db-nb-addr=IP, --db-nb-port=PORT  the address and port on which the server then listens; also --db-sb-...
   --db-nb-sync-from-addr=IP           run as a backup of the server at this address; also --db-sb-...
@@ -94,12 +113,14 @@ Options:
                                       with --ovn-northd-..., --ovn-nb-db-... and --ovn-sb-relay-db-...
   --ovn-sb-relay-source-ssl-key=FILE  another key for a relay's connection to its source; also ...-cert and ...-ca-cert
   --encap-ip=IP, --encap-type=TYPE    join: this host's tunnel endpoint, and the tunnel type (default: geneve)
-  --timeout=SECONDS                   join: how long to wait for the registration (default: 30); 0 does not wait
+  --timeout=SECONDS                   join: how long to wait for the registration (default: 30); 0 does not wait;
+                                      for a new member, how long to wait for the cluster (default: 120)
   --ovn-controller-system-id=NAME     the chassis name; join stores it
   --valid-for=SECONDS                 invite, renew-central: how long hosts have time (default: 3600)
   --invite-port=PORT                  invite, renew-central, renew-host: the port for getting certificates (default: 6649)
   --replace                           invite: using the token revokes the earlier certificates for that name
-  --force                             remove-host: revoke a name that has neither a chassis nor a recorded certificate
+  --force                             remove-host: revoke a name that has neither a chassis nor a recorded certificate;
+                                      backup: accept a member that is cut off; others: go on despite their refusal
   --invite-remote=REMOTES             invite: the southbound servers that the host will use (default: this one, or its cluster)
   --rotate[=SIZE[,FILES]]             begin a new log at this size, and keep this many old ones (default: 10M,5)
   --no-monitor                        do not restart a daemon that crashes
@@ -116,11 +137,10 @@ SERVERS = {
 }
 GROUPS = {"ovsdb": ("nb_ovsdb", "sb_ovsdb"), "ic_ovsdb": ("ic_nb_ovsdb", "ic_sb_ovsdb")}
 ROLES = {"ovnnb": "nb", "ovnsb": "sb", "ic_nb": "ic-nb", "ic_sb": "ic-sb"}
+OF_A_MEMBER = ("northd", "ovsdb", "nb_ovsdb", "sb_ovsdb", "sb_relay_ovsdb")
 SOUTHBOUND_SERVER = "ovsdb-server-sb"
 """The daemon with which the invitation server (`ovn-ctl invite`) is started and stopped."""
 UNITS = {"northd": "ovn-central", "controller": "ovn-host", "sb_relay_ovsdb": "ovn-relay"}
-OF_THIS_CALL = {"enable": "no", "encap-ip": "", "encap-type": "", "timeout": "30", "force": "no", **invite.OPTIONS}
-"""The options that apply only to this run of ovn-ctl and are not stored for systemd units, with their defaults."""
 FOR_THE_SWITCH = ("db-sock", "monitor", "rotate")
 """Options that `join` passes on to ovs-ctl."""
 _BETWEEN_REMOTES = re.compile(r"\s*,\s*|\s+(?=(?:tcp|ssl|unix|cid):)")
@@ -134,6 +154,8 @@ class Control:
     settings: Settings
     ovn: Folders
     ovs: Folders
+    member: Member | None = None
+    """This machine as a member of a cluster that invitations have built."""
 
     def daemons(self, what: str) -> list[Daemon]:
         """The daemons that a command's suffix (such as `northd`) covers, in the order in which they start."""
@@ -148,7 +170,7 @@ class Control:
         verb, _, what = command.partition("_")
         if command in ("join", "renew-host") or what == "controller":
             daemon = ovn.controller(self.settings, self.ovn)
-        elif command in ABOUT_HOSTS:
+        elif command in CENTRAL_COMMANDS:
             daemon = ovn.server("sb", self.settings)
         elif what in ROLES:
             daemon = ovn.server(ROLES[what], self.settings)
@@ -156,14 +178,30 @@ class Control:
             daemon = daemons[0]
         else:
             return self
-        only_paths = verb not in ("start", "restart", "restore") or self.settings.is_on("enable")
+        only_paths = verb not in ("start", "restart", "restore") or not what or self.settings.is_on("enable")
         return replace(self, settings=systemd.with_unit_options(daemon, self.settings, only_paths=only_paths))
+
+    def as_member(self) -> Control:
+        """This command line, with the options of this machine as a member of a cluster, if it is one."""
+        if (member := read_member(self.ovn)) is None:
+            return self
+        return replace(self, settings=of_members.server_settings(self.settings, self.ovn, member), member=member)
 
     def includes(self, what: str) -> int:
         """`includes_X`: exit status 0 if `start_X` would start any daemon."""
-        return 0 if self.daemons(what) else 1
+        return 0 if self.daemons(what) and not self._has_left(what) else 1
+
+    def _has_left(self, what: str) -> bool:
+        """Whether the command is about the daemons of a member that has been removed."""
+        return bool(self.member and self.member.has_left) and what in OF_A_MEMBER
 
     def _all(self, what: str) -> list[Daemon]:
+        if self.member and what == "sb_relay_ovsdb":
+            return [of_members.relay(self.settings, self.ovn)]
+        if self.member and what == "northd":
+            own = [*self._all("ovsdb"), of_members.upkeep(self.settings, self.ovn), *self._all("sb_relay_ovsdb")]
+            northd = of_members.northd(self.settings, self.ovn, self.member)
+            return [*own, northd] if self.settings.is_on("ovn-manage-ovsdb") else [northd]
         if what in SERVERS:
             return [ovn.server(SERVERS[what], self.settings)]
         if what in GROUPS:
@@ -190,6 +228,11 @@ class Control:
 
     def start(self, what: str) -> int:
         """`start_X`: start the daemons, directly or, with --enable, as systemd units."""
+        if self._has_left(what):
+            raise ServiceError(
+                "this machine is no longer a member of its cluster. Join with a new token, "
+                f"or delete {member_file(self.ovn)} and the databases to begin as an empty central node"
+            )
         if self.settings.is_on("enable"):
             if what == "controller":
                 self._need_switch_access()
@@ -199,6 +242,9 @@ class Control:
             systemd.enable(UNITS[what], options, self.daemons(what))
             service.await_connections(self.daemons(what))
             return service.report(self.daemons(what), say)
+        for daemon in self.daemons(what):
+            if not service.pid_of(daemon):
+                refuse_shared_port(daemon)
         if self.settings["supervised"]:
             # First stop a daemon that was started outside its systemd unit, because it has its own monitor process and
             # does not report to systemd's watchdog.
@@ -269,6 +315,7 @@ class Control:
             )
         options = {**self.settings.options, f"db-{SERVERS[what]}-detach": "no"}
         server = ovn.server(SERVERS[what], Settings(options, extra=self.settings.extra))
+        refuse_shared_port(server)
         own_files(server, self.ovn)
         if server.name == SOUTHBOUND_SERVER:
             invitation_server.resume(self.ovn)
@@ -289,7 +336,8 @@ class Control:
         status = service.report([northd], say)
         for server in servers:
             is_running, text = service.status(server)
-            if server.file and os.path.exists(server.file.path) and (not is_running or "\n" in text):
+            is_expected = self.member or (server.file and os.path.exists(server.file.path))
+            if is_expected and (not is_running or "\n" in text):
                 sys.stderr.write(f"{text}\n")
         if sys.stderr.isatty():
             sys.stderr.write(self._pointer())
@@ -366,9 +414,13 @@ class Control:
             )
         if self.settings.is_on("enable"):
             systemd.need_systemd()
-        self._need_switch_access()
+        token = None
         if is_token:
             token = read_token(sys.stdin) if remote == "-" else parse_token(remote)
+            if token.kind != HOST:
+                return self._join_as_other(token)
+        self._need_switch_access()
+        if token:
             name, (remote, tls_files) = self._redeem(token, name)
         if name:
             self._take_name(name)
@@ -381,6 +433,8 @@ class Control:
             vsctl(self.settings, "set-ssl", *tls_files)
             for line in switch_listener_warnings(self.settings):
                 warn(line)
+        self._name_after_hostname(remote)
+        self._note_origin(remote, is_invited=is_token)
         address = self._store_connection(remote)
         with exclusive(self.daemons("controller"), self.settings):
             self.start("controller")
@@ -391,6 +445,40 @@ class Control:
             vsctl(self.settings, f"--timeout={timeout_s}", "wait-until", "bridge", bridge)
             say(f"VMs can be added to {bridge}.")
         return 0
+
+    def _join_as_other(self, token: Token) -> int:
+        """`join` with the token of a member or of a northbound client."""
+        if token.kind == MEMBER:
+            server = ovn.server("sb", self.settings)
+            growth.join_cluster(token, systemd.with_unit_options(server, self.settings, only_paths=True), self.ovn)
+            return 0
+        remote, (key, certificate, ca_cert) = redeem_as_client(token, Path(self.ovn.settings).absolute())
+        say("This machine can now use the northbound database, as in:")
+        say(f"ovn-nbctl --db={remote} -p {key} -c {certificate} -C {ca_cert} show")
+        return 0
+
+    def _name_after_hostname(self, remote: str) -> None:
+        """Replace a chassis name that ovs-ctl has made up and that was never used, if no chassis has the hostname.
+
+        With TLS the name stays, because RBAC ties it to the certificate.
+        """
+        system_id = identity.SystemId(Settings(ovs_defaults(self.ovs)), self.ovs)
+        present = partial(external_id, self.settings)
+        hostname = identity.short_hostname()
+        remote = remote or self.settings["ovn-northd-sb-db"]
+        is_new = system_id.is_provisional(present("system-id")) and not present("ovn-remote")
+        if is_new and HOST_NAME.match(hostname) and hostname != "localhost" and is_free_name(hostname, remote):
+            self._take_name(hostname)
+            commands.run("ovs-ctl", "start", *self._given(FOR_THE_SWITCH), f"--system-id={hostname}")
+        system_id.settle()
+
+    def _note_origin(self, remote: str, *, is_invited: bool) -> None:
+        """Let the remotes of an invitation follow the cluster's members, and keep those that the operator gives."""
+        key = HostIds.ovn_learned_remote
+        if is_invited:
+            vsctl(self.settings, "remove", "Open_vSwitch", ".", "external_ids", key)
+        elif "ssl:" in remote and remote != external_id(self.settings, key):
+            vsctl(self.settings, "set", "Open_vSwitch", ".", f"external_ids:{key}=none")
 
     def _store_connection(self, remote: str) -> str:
         """Store the southbound remote and the tunnel settings; returns the tunnel endpoint.
@@ -493,14 +581,29 @@ def run(arguments: Sequence[str], env: Mapping[str, str]) -> int:
     )
 
 
-ABOUT_HOSTS: dict[str, Callable[[Settings, Folders], None]] = {
-    "invite": invite.invite,
+def _invite(settings: Settings, place: Folders) -> None:
+    if not settings.is_on("central"):
+        invite.invite(settings, place)
+    elif others := sorted({"northbound", "replace", "invite-remote"} & settings.given.keys()):
+        raise ServiceError(f"--central cannot be combined with --{others[0]}")
+    else:
+        growth.invite_member(settings, place)
+
+
+CENTRAL_COMMANDS: dict[str, Callable[[Settings, Folders], None]] = {
+    "invite": _invite,
     "list-invitations": invite.list_invitations,
     "cancel-invitation": invite.cancel_invitation,
     "remove-host": remove_host,
     "list-certificates": renewal.list_certificates,
     "renew-central": renewal.renew_central,
     "renew-host": renewal.renew_host,
+    "create-cluster": growth.create_cluster,
+    "list-members": removal.list_members,
+    "remove-member": removal.remove_member,
+    "recover-cluster": removal.recover_cluster,
+    "backup": back_up,
+    "restore": restore,
 }
 
 
@@ -517,19 +620,19 @@ def _all_commands() -> list[str]:
     return [
         "join",
         "install-units",
-        *ABOUT_HOSTS,
+        *CENTRAL_COMMANDS,
         *(f"{verb}_{what}" for verb, names in suffixes.items() for what in names),
     ]
 
 
-def _about_hosts(control: Control, words: Sequence[str]) -> int:
+def _central_command(control: Control, words: Sequence[str]) -> int:
     if control.settings.unknown and words[0] != "invite":
         # The unknown option has already been reported, so just fail. Commands that upstream also has continue instead,
         # as upstream's do.
         return 1
-    if len(words) > 1 and words[0].startswith(("list-", "renew-")):
+    if len(words) > 1 and words[0].startswith(("list-", "renew-", "recover-")):
         raise ServiceError(f"{words[0]} takes no arguments")
-    ABOUT_HOSTS[words[0]](control.settings, control.ovn)
+    CENTRAL_COMMANDS[words[0]](control.settings, control.ovn)
     return 0
 
 
@@ -537,13 +640,15 @@ def command(control: Control, words: Sequence[str]) -> int:
     """Dispatch on the command's name; returns the exit status."""
     if not words:
         raise ServiceError("missing command name (use --help for help)")
-    if control.settings.is_on("enable") and words[0] not in ("join", *(f"start_{what}" for what in UNITS)):
-        raise ServiceError("--enable is for start_northd, start_controller, start_sb_relay_ovsdb and join")
+    if control.settings.is_on("enable") and words[0] not in ("join", "restore", *(f"start_{what}" for what in UNITS)):
+        raise ServiceError("--enable is for start_northd, start_controller, start_sb_relay_ovsdb, join and restore")
     control = control.with_unit_options(words[0])
+    if not words[0].endswith("_controller"):
+        control = control.as_member()
     if words[0] == "join":
         return control.join()
-    if words[0] in ABOUT_HOSTS:
-        return _about_hosts(control, words)
+    if words[0] in CENTRAL_COMMANDS:
+        return _central_command(control, words)
     if words[0] == "install-units":
         for file in systemd.install_units(Path(words[1] if len(words) > 1 else systemd.UNIT_FOLDER)):
             say(f"Wrote {file}.")

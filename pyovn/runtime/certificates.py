@@ -94,12 +94,18 @@ def read_revocations(file: str, *, is_required: bool = False) -> dict[str, Revoc
     Raises `ValueError` for a malformed line, and for a missing list that has a marker or `is_required`.
     """
     try:
-        lines = [line.split() for line in Path(file).read_text().splitlines()]
+        text = Path(file).read_text()
     except FileNotFoundError:
         if is_required or os.path.islink(file) or os.path.exists(revocation_marker(file)):
             advice = "restore it, or create an empty file to accept all revoked certificates again"
             raise ValueError(f"{file} is missing, although certificates have been revoked; {advice}") from None
         return {}
+    return parse_revocations(text, file)
+
+
+def parse_revocations(text: str, file: str) -> dict[str, Revocation]:
+    """The entries in the text of a list; `file` names it in the `ValueError` for a malformed line."""
+    lines = [line.split() for line in text.splitlines()]
     for number, words in enumerate(lines, 1):
         if words and not "".join(words[1:2]).isdecimal():
             raise ValueError(f"{file}:{number}: expected NAME SECONDS [SERIAL...]")
@@ -108,6 +114,18 @@ def read_revocations(file: str, *, is_required: bool = False) -> dict[str, Revoc
 
 def format_revocations(revocations: Mapping[str, Revocation]) -> str:
     return "".join(" ".join((name, str(until), *kept)) + "\n" for name, (until, kept) in sorted(revocations.items()))
+
+
+def merged_revocations(first: Mapping[str, Revocation], second: Mapping[str, Revocation]) -> dict[str, Revocation]:
+    """The later entry for each name in two lists. Entries of the same time keep the certificates that either keeps."""
+    merged = dict(first)
+    for name, entry in second.items():
+        known = merged.setdefault(name, entry)
+        if entry.until > known.until:
+            merged[name] = entry
+        elif entry.until == known.until and entry != known:
+            merged[name] = Revocation(entry.until, tuple(sorted({*known.kept, *entry.kept})))
+    return merged
 
 
 def is_revoked(certificate: Certificate, revocations: Mapping[str, Revocation]) -> bool:

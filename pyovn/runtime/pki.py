@@ -84,7 +84,7 @@ def _free(*files: Path, force: bool) -> None:
             raise PkiError(f"{file} already exists and --force not supplied")
 
 
-def _new_key(file: Path, bits: int) -> None:
+def new_key(file: Path, bits: int) -> None:
     from pyovn.runtime import signing
 
     with _about(file):
@@ -99,6 +99,16 @@ def make_authorities(pki: Path, bits: int, *, force: bool) -> None:
         make_authority(pki, kind, bits)
 
 
+def make_layout(pki: Path, kind: str) -> None:
+    """Create the directories and files of a CA, apart from its key and certificate."""
+    authority = pki / AUTHORITIES[kind]
+    (authority / "private").mkdir(parents=True, exist_ok=True)
+    (authority / "private").chmod(0o700)
+    (authority / "newcerts").mkdir(exist_ok=True)
+    (authority / "index.txt").touch()
+    (authority / "ca.cnf").write_text(SIGNING)
+
+
 def make_authority(pki: Path, kind: str, bits: int) -> None:
     """Create the CA for switches or controllers.
 
@@ -108,12 +118,9 @@ def make_authority(pki: Path, kind: str, bits: int) -> None:
 
     authority = AUTHORITIES[kind]
     private = pki / authority / "private"
-    private.mkdir(parents=True, exist_ok=True)
-    private.chmod(0o700)
-    _new_key(private / "cakey.pem", bits)
-    (pki / authority / "newcerts").mkdir(exist_ok=True)
+    make_layout(pki, kind)
+    new_key(private / "cakey.pem", bits)
     (pki / authority / "index.txt").write_text("")
-    (pki / authority / "ca.cnf").write_text(SIGNING)
     name = f"OVS {authority} CA Certificate ({time.strftime('%Y %b %d %H:%M:%S')})"
     certificate = signing.new_authority(_read(private / "cakey.pem"), authority, name, DAYS)
     write_whole(pki / authority / "cacert.pem", certificate, is_private=False)
@@ -130,7 +137,7 @@ def request(name: str, bits: int, *, force: bool, is_unique: bool) -> None:
     subject = _subject_of(name)
     with_id = f"{subject} id:{uuid.uuid4()}"
     common = subject if is_unique or len(with_id.encode()) > MAX_NAME else with_id
-    _new_key(key, bits)
+    new_key(key, bits)
     wanted.write_text(request_for(key, subject, common))
 
 
@@ -214,14 +221,25 @@ def requested_name(wanted: str) -> str:
     return name if is_usual and re.fullmatch(r"[\w.-]+", name, re.ASCII) else ""
 
 
-def certify(wanted: str, host: str, pki: Path) -> tuple[str, Certificate]:
-    """Sign a host's PEM request with the switch CA.
+def certify(wanted: str, host: str, pki: Path, kind: str = "switch") -> tuple[str, Certificate]:
+    """Sign a machine's PEM request with the CA of this kind.
 
     The request must be for exactly `host`; its extensions are not copied.
     """
     if not host or requested_name(wanted) != host:
         raise PkiError(f"the request is not for {host}")
-    return _sign_request(wanted, host, authority_of(pki, "switch"))
+    return _sign_request(wanted, host, authority_of(pki, kind))
+
+
+def certify_alone(wanted: str, name: str) -> tuple[str, str]:
+    """Sign a PEM request with a new CA, whose key is then discarded. Returns the certificate and that of the CA."""
+    from pyovn.runtime import signing
+
+    key = signing.new_key(BITS)
+    # OpenSSL finds a CA by its subject, so make that unique.
+    authority = signing.new_authority(key, uuid.uuid4().hex, name, DAYS)
+    with _about("the request is invalid"):
+        return signing.issued(wanted, name, (authority, key), DAYS), authority
 
 
 def renewed(certificate: str, key: str, pki: Path, kind: str) -> str:
@@ -290,6 +308,13 @@ def name_in(certificate: str) -> str:
     from pyovn.runtime import signing
 
     return dict(signing.subject_of_certificate(certificate)).get("CN", "")
+
+
+def serial_in(certificate: str) -> str:
+    """The serial number in the PEM text of a certificate."""
+    from pyovn.runtime import signing
+
+    return signing.serial_of(certificate)
 
 
 def der_of(file: str) -> bytes:

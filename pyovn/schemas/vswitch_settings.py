@@ -28,6 +28,11 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     ovn_remote = Text("ovn-remote", "remotes, separated by commas", readers=(AGENT,))
     """The connection methods of the southbound database, such as `ssl:10.0.0.1:6642`."""
 
+    ovn_learned_remote = Text("ovn-learned-remote", "remotes, or `none`", readers=(AGENT,), only_here=True)
+    """The members that this host has last learned from its cluster. While `ovn-remote` equals them, it follows the
+    cluster's changes. Without this key, it does so if it names only members.
+    """
+
     ovn_remote_probe_interval = Number("ovn-remote-probe-interval", 0, _UINT32, 5000, readers=(AGENT,))
     """The inactivity probe interval of the connection to the southbound database, in ms; 0 disables probes."""
 

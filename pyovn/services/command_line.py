@@ -17,6 +17,7 @@ from pyovn.runtime.pki import PkiError
 from pyovn.services import commands, keys, service, successors, systemd
 from pyovn.services.commands import ServiceError, say, warn
 from pyovn.services.database_files import check_file, need_folder
+from pyovn.services.listener_conflicts import refuse_shared_port
 
 UNIT_FAILS = 255
 """The only exit status of `ExecCondition=` that fails a unit. After any other, systemd silently skips the unit."""
@@ -67,6 +68,7 @@ def check_start(daemons: Sequence[Daemon], settings: Settings, *, keeps_files: b
         _check_options(daemon, settings)
         if daemon.file and keeps_files:
             check_file(daemon.file, daemon.control or daemon.name)
+            refuse_shared_port(daemon)
     successors.check(daemons)
 
 

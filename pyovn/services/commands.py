@@ -10,6 +10,8 @@ import sys
 from collections.abc import Mapping
 from typing import TextIO
 
+from pyovn.runtime.io.log_files import open_log
+
 TERMINAL_SIGNALS = (signal.SIGHUP, signal.SIGINT)
 
 
@@ -96,6 +98,17 @@ def output_of(process: subprocess.Popen[str], name: str) -> str:
 def _reset_terminal_signals() -> None:
     for number in TERMINAL_SIGNALS:
         signal.signal(number, signal.SIG_DFL)
+
+
+def run_apart(*command: str, log: str) -> None:
+    """Start a command that may stop this process, and the systemd unit in which it runs. Its output goes to a log."""
+    is_in_unit = "INVOCATION_ID" in os.environ and os.path.isdir("/run/systemd/system")
+    scope = ["systemd-run", "--quiet", "--collect", "--scope"] if is_in_unit else []
+    of_unit = ("INVOCATION_ID", "NOTIFY_SOCKET", "WATCHDOG_")
+    env = {name: value for name, value in os.environ.items() if not name.startswith(of_unit)}
+    with open_log(log) as output:
+        words = [*scope, program(command[0]), *command[1:]]
+        subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=env, start_new_session=True)
 
 
 def run_in_foreground(*command: str) -> int:

@@ -31,7 +31,7 @@ def prepare_file(file: File, say: Callable[[str], object]) -> None:
     Before a conversion, a copy of the old file is kept beside it.
     """
     make_folders(os.path.dirname(file.path))
-    if not _is_clustered(file.path):
+    if not is_clustered(file.path):
         refuse_second_cluster(file, say)
     if not os.path.exists(file.path):
         say(f"Creating {file.path}.")
@@ -39,7 +39,7 @@ def prepare_file(file: File, say: Callable[[str], object]) -> None:
     elif not file.cluster:
         _refuse_clustered(file)
         _convert(file, say)
-    elif not _is_clustered(file.path):
+    elif not is_clustered(file.path):
         _make_clustered(file, say)
 
 
@@ -58,7 +58,7 @@ def check_file(file: File, server: str) -> None:
     need_folder(file.path)
     if not file.cluster:
         _refuse_clustered(file)
-    if not os.path.exists(file.path) or _is_clustered(file.path):
+    if not os.path.exists(file.path) or is_clustered(file.path):
         run("ovsdb-tool", "schema-name", file.schema)
         return
     try:
@@ -72,7 +72,7 @@ def check_file(file: File, server: str) -> None:
 
 def _refuse_clustered(file: File) -> None:
     """Raise if the file belongs to a cluster member, because pyovn's own server cannot open it."""
-    if _is_clustered(file.path):
+    if is_clustered(file.path):
         raise ServiceError(
             f"{file.path} belongs to a cluster; give ovn-ctl this member's options, such as --db-...-cluster-local-addr"
         )
@@ -88,11 +88,11 @@ def _check_schema(file: File) -> None:
 
 def check_backup(file: File, backup: str) -> None:
     """Refuse a backup that is damaged or of another database, or that would replace the file of a cluster's member."""
-    if file.cluster or _is_clustered(file.path):
+    if file.cluster or is_clustered(file.path):
         raise ServiceError(f"{file.path} belongs to a cluster; use `ovsdb-client restore` for a clustered database")
     wanted = run("ovsdb-tool", "schema-name", file.schema).strip()
     name = run("ovsdb-tool", "db-name", backup).strip()
-    if name != wanted or _is_clustered(backup):
+    if name != wanted or is_clustered(backup):
         raise ServiceError(f"{backup} is not a standalone backup of {wanted}")
     # Verify each record's checksum. ovsdb-server would silently drop a truncated last record, and in a backup that
     # record holds all rows.
@@ -115,12 +115,38 @@ def replace_file(file: File, backup: str, say: Callable[[str], object]) -> None:
     copy = _unused(f"{path}.restoring")
     _copy(backup, copy)
     if os.path.exists(path):
-        old = _unused(f"{path}.replaced")
-        say(f"Replacing {path}; {old} keeps the old file.")
         shutil.copymode(path, copy)
-        os.link(path, old)
+        keep_old(path, say)
     os.replace(copy, path)
     sync_folder(path)
+
+
+def keep_old(path: str, say: Callable[[str], object]) -> None:
+    """Give a file a second name, before it is replaced."""
+    old = _unused(f"{path}.replaced")
+    say(f"Replacing {path}; {old} keeps the old file.")
+    os.link(path, old)
+
+
+def set_aside(path: str, say: Callable[[str], object]) -> None:
+    """Rename a file or directory, if it exists."""
+    path = os.path.realpath(path)
+    if os.path.exists(path):
+        old = _unused(f"{path}.replaced")
+        say(f"Moving {path} to {old}.")
+        os.rename(path, old)
+        sync_folder(path)
+
+
+def make_standalone(path: str, say: Callable[[str], object]) -> None:
+    """Convert the file of a stopped member to that of a single server. The old file is kept beside it."""
+    path = os.path.realpath(path)
+    if is_clustered(path):
+        made = _unused(f"{path}.restoring")
+        run("ovsdb-tool", "cluster-to-standalone", made, path)
+        keep_old(path, say)
+        os.replace(made, path)
+        sync_folder(path)
 
 
 def _copy(source: str, target: str) -> None:
@@ -137,7 +163,7 @@ def _copy(source: str, target: str) -> None:
             raise OSError(error.errno, error.strerror, target) from None
 
 
-def _is_clustered(path: str) -> bool:
+def is_clustered(path: str) -> bool:
     """Whether the file belongs to a cluster member.
 
     An unreadable file counts as standalone; a later step reports the error.

@@ -29,6 +29,7 @@ class SystemId:
     def __init__(self, settings: Settings, place: Folders) -> None:
         self._option = settings["system-id"]
         self._file = Path(place.settings, "system-id.conf")
+        self._generated = Path(place.settings, "system-id.generated")
         self._copy = Path(f"{settings['db-file']}.system-id")
 
     def choose(self, in_database: str) -> str:
@@ -39,8 +40,18 @@ class SystemId:
             in_file = in_database or str(uuid.uuid4())
             self._file.parent.mkdir(parents=True, exist_ok=True)
             self._file.write_text(f"{in_file}\n")
+            if not in_database and self._option != "random":
+                self._generated.write_text(f"{in_file}\n")
         has_file_changed = self._copy.exists() and _text_of(self._copy) != in_file
         return in_file if self._option == "random" or has_file_changed else in_database or in_file
+
+    def is_provisional(self, name: str) -> bool:
+        """Whether `choose` has made the name up, and `join` has not yet used it."""
+        return name == _text_of(self._generated)
+
+    def settle(self) -> None:
+        """Record that the name is in use."""
+        self._generated.unlink(missing_ok=True)
 
     def copy_file(self) -> None:
         """Record the contents of system-id.conf. Call this after the chosen name is in the database."""
@@ -51,8 +62,11 @@ class SystemId:
 
 
 def hostname(settings: Settings) -> str:
-    name = platform.node()
-    return name if settings.is_on("full-hostname") else name.partition(".")[0]
+    return platform.node() if settings.is_on("full-hostname") else short_hostname()
+
+
+def short_hostname() -> str:
+    return platform.node().partition(".")[0]
 
 
 def operating_system(place: Folders) -> dict[str, str]:

@@ -5,6 +5,8 @@ The host connects by TLS, and checks the central node's certificate against the 
 anything. Then it sends the token's secret with a certificate request, and gets a `Welcome` or a `Refusal`. Each message
 is a JSON array on one line.
 
+A northbound client does the same. A new member of a cluster gets a `MemberWelcome`, which has the CAs' keys too.
+
 To renew its certificate, a host sends an empty secret. Both ends then verify each other's certificates by their CAs.
 """
 
@@ -27,6 +29,8 @@ TIMEOUT_S = 30.0
 MAX_MESSAGE, MAX_TOKEN = 1 << 16, 1024
 """The maximum lengths of a message and of a token. Longer input is rejected without parsing it."""
 HOST_NAME = re.compile(r"\A[A-Za-z0-9][A-Za-z0-9_.-]{0,63}\Z")
+HOST, CLIENT, MEMBER = KINDS = "host", "northbound", "central"
+"""What an invitation makes of a machine."""
 
 _PREFIX = "ovn1."
 _FOREIGN = re.compile(r"[^A-Za-z0-9_.-]")
@@ -46,6 +50,7 @@ class Token(NamedTuple):
     fingerprint: str
     """The fingerprint of the central node's certificate."""
     secret: str
+    kind: str = HOST
 
 
 class Application(NamedTuple):
@@ -64,6 +69,17 @@ class Welcome(NamedTuple):
     remote: str
 
 
+class MemberWelcome(NamedTuple):
+    """A new member's certificate, both authorities with their keys, and the present members' addresses."""
+
+    certificate: str
+    host_authority: str
+    central_authority: str
+    host_key: str
+    central_key: str
+    members: str
+
+
 class Refusal(NamedTuple):
     """The reply that denies a host its certificate, with the reason."""
 
@@ -76,17 +92,19 @@ def encode(message: tuple[object, ...]) -> bytes:
 
 
 def decode(data: bytes, kind: type[T]) -> T | None:
-    """Decode a message of type `kind`; None if the data is anything else."""
-    with suppress(ValueError, RecursionError):
+    """Decode a message of type `kind`; None if the data is anything else. Fields with defaults may be missing."""
+    with suppress(ValueError, TypeError, RecursionError):
         values = json.loads(data) if len(data) <= MAX_MESSAGE else None
-        if isinstance(values, list) and [*map(type, values)] == [*get_type_hints(kind).values()]:
+        if isinstance(values, list) and [*map(type, values)] == [*get_type_hints(kind).values()][: len(values)]:
             return kind(*values) if all(str(value).isascii() for value in values) else None
     return None
 
 
 def format_token(token: Token) -> str:
     """Encode a token as one word. It has no colon, which lets `ovn-ctl join` tell it from a remote."""
-    return _PREFIX + base64.urlsafe_b64encode(encode(token)).decode().rstrip("=")
+    # Leave out the default kind, so that hosts of earlier releases can join.
+    fields = token[:-1] if token.kind == HOST else token
+    return _PREFIX + base64.urlsafe_b64encode(encode(fields)).decode().rstrip("=")
 
 
 def parse_token(text: str) -> Token:
@@ -103,6 +121,7 @@ def parse_token(text: str) -> Token:
             and _ADDRESS.match(token.address)
             and 0 < token.port <= 0xFFFF
             and token.secret
+            and token.kind in KINDS
         ):
             ip_address(token.address)
             return token
@@ -126,7 +145,7 @@ def fingerprint_of(certificate: bytes) -> str:
     return sha256(certificate).hexdigest()
 
 
-def send(stream: socket.socket, message: Application | Welcome | Refusal) -> None:
+def send(stream: socket.socket, message: Application | Welcome | MemberWelcome | Refusal) -> None:
     stream.sendall(encode(message) + b"\n")
 
 

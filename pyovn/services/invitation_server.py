@@ -32,13 +32,23 @@ from pyovn.runtime.io.log_files import open_log
 from pyovn.services import service
 from pyovn.services.authorities import HOSTS, Authorities
 from pyovn.services.commands import ServiceError, warn
-from pyovn.services.invitation import TIMEOUT_S, Application, Refusal, Welcome, decode, encode, receive, send
-from pyovn.services.open_invitations import Invitations
+from pyovn.services.invitation import (
+    TIMEOUT_S,
+    Application,
+    MemberWelcome,
+    Refusal,
+    Welcome,
+    decode,
+    encode,
+    receive,
+    send,
+)
+from pyovn.services.open_invitations import LOG, Invitations
 
 MAX_CLIENTS = 64
 LOOK_S = 1.0
 IP_FREEBIND = 15
-VERSION = 2
+VERSION = 3
 """Raise this when a running server of an earlier release could not read new invitations."""
 
 log = logging.getLogger("invitations")
@@ -81,8 +91,7 @@ def known_ends(invitations: Invitations) -> dict[tuple[str, int], Path]:
 
 def _record(invitations: Invitations, file: Path) -> Record:
     """Read a server's file. Releases before 26.3.6 left it empty; in that case the default paths are used."""
-    usual = invitations.authorities.folder.with_name("central")
-    return decode(file.read_bytes(), Record) or Record(f"{usual}-privkey.pem", f"{usual}-cert.pem")
+    return decode(file.read_bytes(), Record) or Record(*invitations.authorities.central_files)
 
 
 def _is_served(file: Path) -> bool:
@@ -141,7 +150,7 @@ def start(
         try:
             os.setsid()
             if not os.fork():
-                _detach(f"{logs}/ovn-invitations.log", kept=(listener.fileno(), running.fileno()))
+                _detach(f"{logs}/{LOG}", kept=(listener.fileno(), running.fileno()))
                 _serve(invitations, listener, record, running.fileno())
         except Exception:
             log.exception("the invitation server has failed")
@@ -233,7 +242,7 @@ def _context(invitations: Invitations, record: Record) -> ssl.SSLContext:
     return context
 
 
-def _answer(invitations: Invitations, stream: ssl.SSLSocket) -> Welcome | Refusal:
+def _answer(invitations: Invitations, stream: ssl.SSLSocket) -> Welcome | MemberWelcome | Refusal:
     if (application := decode(receive(stream), Application)) is None:
         return Refusal("that is not a valid certificate request")
     shown = stream.getpeercert()

@@ -12,7 +12,7 @@ import ssl
 from contextlib import ExitStack
 from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from pyovn.cli.services.settings import Settings
 from pyovn.runtime import pki
@@ -23,6 +23,7 @@ from pyovn.services.commands import ServiceError
 from pyovn.services.invitation import (
     TIMEOUT_S,
     Application,
+    MemberWelcome,
     Refusal,
     Token,
     Welcome,
@@ -36,8 +37,11 @@ CENTRAL_ADDRESS = "central-address"
 """The file with the address from which the host got its certificate. Renewals need it if the host's southbound servers
 are relays.
 """
+ASK_S = 5
 SPARE_FILES, SPARE_BYTES = 8, 1 << 15
 """The number and the size of the files for which `join` needs space."""
+
+Answer = TypeVar("Answer", Welcome, MemberWelcome)
 
 
 class Membership(NamedTuple):
@@ -56,6 +60,17 @@ def vsctl(settings: Settings, *words: str) -> str:
 def external_id(settings: Settings, key: str) -> str:
     """One of this host's `external_ids`; empty if it is not set."""
     return vsctl(settings, "--if-exists", "get", "Open_vSwitch", ".", f"external_ids:{key}").strip().strip('"')
+
+
+def is_free_name(name: str, remote: str) -> bool:
+    """Whether a southbound database without TLS answers, and has no chassis of this name."""
+    if "ssl:" in remote:
+        return False
+    find = "--bare", "--columns=name", "find", "Chassis", f'name="{name}"'
+    try:
+        return not commands.run("ovn-sbctl", f"--db={remote}", "--no-leader-only", f"--timeout={ASK_S}", *find).strip()
+    except ServiceError:
+        return False
 
 
 def tls_files(folder: Path) -> list[Path]:
@@ -89,28 +104,48 @@ def redeem(token: Token, folder: Path, name: str = "", owner: tuple[int, int] = 
     """Get a certificate for `name` (default: the token's host), and write it to a directory with its key and both CA
     certificates. If the request is refused, nothing is written. `owner` has the user and group ids for the key.
     """
-    if not os.access(_nearest_existing(folder), os.W_OK):
-        raise ServiceError(f"{folder}: Permission denied")
-    with TemporaryDirectory() as scratch:
-        pki.request(f"{scratch}/{name or token.host}", pki.BITS, force=False, is_unique=True)
-        key, request = (Path(scratch, f"{name or token.host}-{part}.pem").read_text() for part in ("privkey", "req"))
-    welcome = apply(token, request)
-    with keys.readable_by_all():
-        make_folders(str(folder))
+    key, welcome = _new_identity(token, folder, name or token.host)
     files = tls_files(folder)
     texts = dict(zip(files, (key, welcome.certificate, welcome.central_authority, welcome.host_authority), strict=True))
     write_all_whole(texts | {folder / CENTRAL_ADDRESS: f"{token.address}\n"}, private=files[0], owner=owner)
     return Membership(welcome.remote, tuple(map(str, files[:3])))
 
 
+def redeem_as_client(token: Token, folder: Path) -> Membership:
+    """Like `redeem`, for a northbound client. Its files have their own names, because it may be a host too."""
+    need_space(folder)
+    key, welcome = _new_identity(token, folder, token.host)
+    files = [folder / f"{name}.pem" for name in ("northbound-privkey", "northbound-cert", "northbound-cacert")]
+    texts = dict(zip(files, (key, welcome.certificate, welcome.central_authority), strict=True))
+    write_all_whole(texts, private=files[0])
+    return Membership(welcome.remote, tuple(map(str, files)))
+
+
+def _new_identity(token: Token, folder: Path, name: str) -> tuple[str, Welcome]:
+    """Get a certificate for a new key, and create the directory for both. Returns the key's text and the answer."""
+    if not os.access(_nearest_existing(folder), os.W_OK):
+        raise ServiceError(f"{folder}: Permission denied")
+    with TemporaryDirectory() as scratch:
+        pki.request(f"{scratch}/{name}", pki.BITS, force=False, is_unique=True)
+        key, request = (Path(scratch, f"{name}-{part}.pem").read_text() for part in ("privkey", "req"))
+    welcome = apply(token, request)
+    with keys.readable_by_all():
+        make_folders(str(folder))
+    return key, welcome
+
+
 def apply(token: Token, request: str) -> Welcome:
+    """`apply_as` for a host or a northbound client."""
+    return apply_as(Welcome, token, request)
+
+
+def apply_as(kind: type[Answer], token: Token, request: str) -> Answer:
     """Send a certificate request to the central node, after checking the node's certificate against the token's
     fingerprint.
     """
     try:
-        return exchange(
-            (token.address, token.port), client_context(), Application(token.secret, request), token.fingerprint
-        )
+        application = Application(token.secret, request)
+        return exchange(kind, (token.address, token.port), client_context(), application, token.fingerprint)
     except ConnectionRefusedError:
         reasons = "the token has been used, has been cancelled or has expired, or the southbound database does not run"
         raise ServiceError(
@@ -130,7 +165,9 @@ def client_context() -> ssl.SSLContext:
     return context
 
 
-def exchange(end: tuple[str, int], context: ssl.SSLContext, application: Application, fingerprint: str = "") -> Welcome:
+def exchange(
+    kind: type[Answer], end: tuple[str, int], context: ssl.SSLContext, application: Application, fingerprint: str = ""
+) -> Answer:
     """Send a certificate request to the invitation server at `end`, and return its reply.
 
     The server is verified by `context` or, if that does not verify, by `fingerprint`. Raises `ConnectionRefusedError`
@@ -150,7 +187,7 @@ def exchange(end: tuple[str, int], context: ssl.SSLContext, application: Applica
         raise
     except OSError as error:
         raise ServiceError(f"{where}: {error.strerror or error}") from None
-    if (welcome := decode(answer, Welcome)) is None:
+    if (welcome := decode(answer, kind)) is None:
         refusal = decode(answer, Refusal)
         raise ServiceError(refusal.reason if refusal and refusal.reason.isprintable() else f"{where} does not answer")
     return welcome

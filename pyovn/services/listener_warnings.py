@@ -50,7 +50,7 @@ def _ovn_listeners(database: Database) -> Listeners:
     remotes = service.ask(database.server, "ovsdb-server/list-remotes").split()
     for remote in remotes:
         yield remote, f"restart the server without --db-{database.name}-create-insecure-remote or --remote"
-    if any(remote.startswith("db:") for remote in remotes):
+    if database.is_member or any(remote.startswith("db:") for remote in remotes):
         for (_, uuid), target in database.rows("Connection", "_uuid,target"):
             yield target, f"run: {database.client} remove {database.global_table} . connections {uuid}"
     for address in database.members[:1]:

@@ -1,13 +1,17 @@
 """The invitations that have not been used yet, and the answers to hosts' certificate requests.
 
 An invitation is a file named after the digest of its secret. Using the invitation deletes the file, so it works only
-once. The file `renewal` has the same format. Until it expires, hosts can renew their certificates, and authenticate
+once. A member's invitation stays instead, and works again for the same key, so that an interrupted `join` can go on.
+
+The file `renewal` has the same format. Until it expires, hosts can renew their certificates, and authenticate
 with their current certificate instead of a secret.
 """
 
 from __future__ import annotations
 
+import os
 import secrets
+import shlex
 import time
 from dataclasses import dataclass
 from hashlib import sha256
@@ -17,10 +21,14 @@ from typing import NamedTuple
 from pyovn.runtime import pki
 from pyovn.runtime.certificates import Certificate, is_revoked
 from pyovn.runtime.io.whole_files import write_whole
+from pyovn.services import command_line, commands
 from pyovn.services.authorities import CENTRAL, HOSTS, Authorities
+from pyovn.services.cluster.member import read_member
 from pyovn.services.commands import ServiceError
-from pyovn.services.invitation import Application, Refusal, Welcome, decode, encode
+from pyovn.services.invitation import CLIENT, HOST, MEMBER, Application, MemberWelcome, Refusal, Welcome, decode, encode
+from pyovn.services.northbound_clients import NorthboundClients
 
+LOG = "ovn-invitations.log"
 UNKNOWN = "the invitation is unknown, has been used, has been cancelled, or has expired"
 NO_RENEWAL = "the central node accepts no renewals now; run `ovn-ctl renew-central` there first"
 
@@ -34,6 +42,13 @@ class Invitation(NamedTuple):
     expires: float
     replaces: bool = False
     """Whether using the invitation revokes the earlier certificates for the name."""
+    kind: str = HOST
+    command: str = ""
+    """For the first member that a single node invites: the arguments with which `ovn-ctl` creates the cluster, as shell
+    words.
+    """
+    holder: str = ""
+    """For a member that has used the invitation: the digest of its request."""
 
     @property
     def names(self) -> list[str]:
@@ -82,12 +97,15 @@ class Invitations:
         return renewal.expires if (renewal := _read(self._renewal)) else None
 
     def unused(self) -> dict[Path, Invitation]:
-        """The invitations that have not expired, by file."""
+        """The invitations that have neither expired nor been used, by file."""
+        return {file: invitation for file, invitation in self._open().items() if not invitation.holder}
+
+    def _open(self) -> dict[Path, Invitation]:
         return {file: invitation for file in self.folder.glob("*.json") if (invitation := _read(file))}
 
     def cancel(self, name: str) -> int:
         """Delete the invitations for a name; returns their number."""
-        files = [file for file, invitation in self.unused().items() if name in invitation.names]
+        files = [file for file, invitation in self._open().items() if name in invitation.names]
         for file in files:
             file.unlink(missing_ok=True)
         return len(files)
@@ -100,7 +118,7 @@ class Invitations:
             file.unlink(missing_ok=True)
         return files != expired
 
-    def answer(self, application: Application, shown: Certificate | None = None) -> Welcome | Refusal:
+    def answer(self, application: Application, shown: Certificate | None = None) -> Welcome | MemberWelcome | Refusal:
         """Sign a request that has a valid secret, or that comes from a host whose TLS certificate (`shown`) is valid.
 
         A refusal changes nothing.
@@ -112,15 +130,49 @@ class Invitations:
         except OSError as error:
             return Refusal(f"the central node cannot issue the certificate: {error.strerror or error}")
 
-    def _admit(self, application: Application) -> Welcome:
+    def _admit(self, application: Application) -> Welcome | MemberWelcome:
         if (invitation := _read(self._file(application.secret))) is None:
             raise ServiceError(UNKNOWN)
         if (name := pki.requested_name(application.request)) not in invitation.names:
             raise ServiceError(f"the request is not for {' or '.join(invitation.names)}")
-        certificate = self.authorities.certify(application.request, name, replaces=invitation.replaces)
-        # Cancel all tokens for this name, because using another one could revoke the new certificate.
-        self.cancel(name)
+        if invitation.kind == MEMBER:
+            return self._admit_member(application, invitation)
+        issuer = self._clients if invitation.kind == CLIENT else self.authorities
+        certificate = issuer.certify(application.request, name, replaces=invitation.replaces)
+        if invitation.replaces and self._clients.ca_cert.exists():
+            self._clients.write_ca_cert()
+        # Cancel the like tokens for this name, because using another one could revoke the new certificate.
+        for file, other in self.unused().items():
+            if name in other.names and other.kind == invitation.kind:
+                file.unlink(missing_ok=True)
         return self._welcome(certificate, invitation.remote)
+
+    @property
+    def _clients(self) -> NorthboundClients:
+        return NorthboundClients(self.authorities)
+
+    def _admit_member(self, application: Application, invitation: Invitation) -> MemberWelcome:
+        holder = sha256(application.request.encode()).hexdigest()
+        if invitation.holder not in ("", holder):
+            raise ServiceError(UNKNOWN)
+        folders, _ = command_line.folders(os.environ)
+        member = read_member(folders)
+        if (member and member.has_left) or not (member or invitation.command):
+            raise ServiceError("the node that made this token has left its cluster since")
+        authorities = self.authorities
+        certificate, _ = pki.certify(application.request, invitation.host, authorities.folder, CENTRAL)
+        used = invitation._replace(holder=holder)
+        write_whole(self._file(application.secret), encode(used).decode(), is_private=True)
+        if invitation.command:
+            commands.run_apart("ovn-ctl", *shlex.split(invitation.command), log=f"{folders.logs}/{LOG}")
+        return MemberWelcome(
+            certificate,
+            host_authority=authorities.ca_cert(HOSTS).read_text(),
+            central_authority=authorities.ca_cert(CENTRAL).read_text(),
+            host_key=authorities.ca_key(HOSTS).read_text(),
+            central_key=authorities.ca_key(CENTRAL).read_text(),
+            members=" ".join(member.addresses if member else ()),
+        )
 
     def _renew(self, request: str, shown: Certificate | None) -> Welcome:
         if self.renewals_end() is None:

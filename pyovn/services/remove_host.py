@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from pyovn.cli.services.settings import Folders, Settings
 from pyovn.services.authorities import Authorities
+from pyovn.services.cluster import shared_records
 from pyovn.services.commands import ServiceError, say, warn
 from pyovn.services.invitation import HOST_NAME
 from pyovn.services.invite import named_host
 from pyovn.services.listener_warnings import ovn_listener_warnings
+from pyovn.services.northbound_clients import NorthboundClients
 from pyovn.services.open_invitations import Invitations
 from pyovn.services.southbound import Southbound
 
@@ -27,7 +29,9 @@ def remove_host(settings: Settings, folders: Folders) -> None:
         raise ServiceError(f"several chassis have the hostname {host}; name one of them: {', '.join(chassis)}")
     # A real host can be unknown here: a stopped host has no chassis, and earlier releases did not record certificates.
     # --force revokes such a host anyway.
-    is_known = chassis or host in {each.name for each in authorities.issued()} or host in authorities.revocations()
+    clients = NorthboundClients(authorities)
+    recorded = {each.name for each in authorities.issued()} | authorities.revocations().keys() | clients.names()
+    is_known = chassis or host in recorded
     if not is_known and not settings.is_on("force"):
         raise ServiceError(f"there is no chassis or recorded certificate for {host}; --force revokes the name anyway")
     if not chassis:
@@ -42,8 +46,14 @@ def remove_host(settings: Settings, folders: Folders) -> None:
     )
     if authorities.can_sign:
         with authorities.locked():
-            authorities.revoke(name)
-            Invitations(authorities).cancel(name)
+            # A host's northbound certificate may have its hostname, although its chassis has another name.
+            for each in {name} | ({host} & clients.names()):
+                authorities.revoke(each)
+                Invitations(authorities).cancel(each)
+            if clients.ca_cert.exists():
+                clients.write_ca_cert()
+        if southbound.is_member:
+            shared_records.exchange(southbound, authorities)
         say(f"Revoked the certificates of {name}.")
     if chassis:
         southbound.ctl("--if-exists", "chassis-del", name)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import ssl
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from pyovn.cli.services.settings import Folders, Settings
@@ -19,10 +20,12 @@ from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.io.whole_files import write_whole
 from pyovn.services import invitation_server, join
 from pyovn.services.authorities import CENTRAL, HOSTS, Authorities
+from pyovn.services.cluster.shared_records import RENEWED, write_records
 from pyovn.services.commands import ServiceError, say
 from pyovn.services.invitation import Application, Welcome
 from pyovn.services.invitation_server import Record
 from pyovn.services.invite import MAX_VALID_S, address_for_hosts, given_address
+from pyovn.services.northbound_clients import NorthboundClients
 from pyovn.services.open_invitations import NO_RENEWAL, Invitations
 from pyovn.services.southbound import ROLE, Southbound, number_of
 from pyovn.services.tunnel_endpoint import hosts_in, is_own
@@ -51,20 +54,30 @@ def renew_central(settings: Settings, folders: Folders) -> None:
         # their southbound remote. If this node has none of them any more, hosts use its new address.
         known = sorted({known for known, _ in invitation_server.known_ends(invitations)})
         if not address and not any(map(is_own, known)):
-            known.append(address_for_hosts(southbound.tls_listeners(ROLE)))
+            known.append(southbound.member_address or address_for_hosts(southbound.tls_listeners(ROLE)))
         make_folders(folders.logs)
         for each in [address] if address else known:
             invitation_server.start(
                 invitations, (each, port), Record(key, certificate), folders.logs, is_resumed=not address
             )
         before = authorities.ca_cert(HOSTS).read_text()
-        for kind in (CENTRAL, HOSTS):
-            _replace(authorities.ca_cert(kind), pki.renewed_authority(authorities.folder, kind))
+        renewed_at = int(time.time())
+        renew_own(authorities, key, certificate, say)
         if before in (text := Path(trusted).read_text()):
             _replace(Path(trusted), text.replace(before, authorities.ca_cert(HOSTS).read_text()))
-        _replace(Path(certificate), pki.renewed(certificate, key, authorities.folder, CENTRAL), key)
         invitations.allow_renewals(time.time() + seconds)
+    if southbound.is_member:
+        write_records(southbound, {RENEWED: str(renewed_at)})
     say(f"Within {seconds} s, run `ovn-ctl renew-host` on every host. It connects to port {port} of this node.")
+
+
+def renew_own(authorities: Authorities, key: str, certificate: str, report: Callable[[str], object]) -> None:
+    """Renew the certificates of both CAs and of this node. The caller holds the CAs' lock."""
+    for kind in (CENTRAL, HOSTS):
+        _replace(authorities.ca_cert(kind), pki.renewed_authority(authorities.folder, kind), report=report)
+    if (clients := NorthboundClients(authorities)).ca_cert.exists():
+        clients.write_ca_cert()
+    _replace(Path(certificate), pki.renewed(certificate, key, authorities.folder, CENTRAL), key, report)
 
 
 def renew_host(settings: Settings, folders: Folders) -> None:
@@ -111,7 +124,7 @@ def _ask_any(servers: list[str], port: int, context: ssl.SSLContext, application
     failures = []
     for server in servers:
         try:
-            return server, join.exchange((server, port), context, application)
+            return server, join.exchange(Welcome, (server, port), context, application)
         except ConnectionRefusedError:
             continue
         except ServiceError as error:
@@ -122,14 +135,14 @@ def _ask_any(servers: list[str], port: int, context: ssl.SSLContext, application
     raise ServiceError("; ".join(failures) or f"{NO_RENEWAL}. {hint}")
 
 
-def _replace(file: Path, certificate: str, key: str | Path = "") -> None:
+def _replace(file: Path, certificate: str, key: str | Path = "", report: Callable[[str], object] = say) -> None:
     """Write a renewed certificate, and touch its key, because upstream's daemons reload a certificate only when the key
     has changed too.
     """
     write_whole(file.resolve(), certificate, is_private=False)
     if key:
         os.utime(key)
-    say(f"{file} is now valid until {format_time(read_certificate(file).ends)}.")
+    report(f"{file} is now valid until {format_time(read_certificate(file).ends)}.")
 
 
 def list_certificates(settings: Settings, folders: Folders) -> None:
@@ -145,6 +158,9 @@ def list_certificates(settings: Settings, folders: Folders) -> None:
     hosts = dict.fromkeys(southbound.hostnames(), "no certificate is recorded")
     hosts |= dict.fromkeys(revocations, "revoked")
     hosts |= {each.name: _validity(each) for each in authorities.issued() if not is_revoked(each, revocations)}
+    clients = NorthboundClients(authorities).valid().values()
+    for each in sorted(clients, key=lambda client: client.ends):
+        hosts[f"{each.name} (northbound)"] = _validity(each)
     for name, state in (*lines.items(), *sorted(hosts.items())):
         say(f"{name}: {state}")
 

@@ -37,6 +37,7 @@ from pyovn.services.commands import ServiceError, output_of, program, run, spawn
 from pyovn.services.database_files import prepare_file, upgrade_cluster
 
 STEP_S = 0.05
+ASK_AGAIN_S = 0.25
 EXIT_S, TERM_S, KILL_S = 5.0, 8.0, 10.0
 """How long a daemon may take to end after its exit command, SIGTERM and SIGKILL."""
 LISTEN_S = LOAD_S = 30.0
@@ -247,6 +248,16 @@ def stop(daemon: Daemon, say: Callable[[str], object], *words: str, is_hung: boo
         if has_ended(pid, patience_s):
             return
     raise ServiceError(f"{daemon.name} ({pid}) cannot be stopped")
+
+
+def wait_until(is_done: Callable[[], bool], patience_s: float) -> bool:
+    """Ask again and again; returns whether the answer was yes in time."""
+    ends = time.monotonic() + patience_s
+    while not is_done():
+        if time.monotonic() >= ends:
+            return False
+        time.sleep(ASK_AGAIN_S)
+    return True
 
 
 def has_ended(pid: int, patience_s: float) -> bool:

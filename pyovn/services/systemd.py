@@ -97,7 +97,7 @@ def _unit_for(daemon: Daemon, settings: Settings) -> str:
     rundirs = {os.path.realpath(paths({}).rundir) for paths in (ovn_paths, ovs_paths)}
     is_standard = os.path.realpath(os.path.dirname(daemon.pidfile)) in rundirs
     is_of_unit = is_standard or any(
-        word.endswith(f"-pidfile={daemon.pidfile}") for word in _options_of(MEMBERS[unit].group)
+        word.endswith(f"-pidfile={daemon.pidfile}") for word in options_of(MEMBERS[unit].group)
     )
     return unit if is_of_unit and _is_ours(Path(_show(unit, "FragmentPath"))) else ""
 
@@ -116,7 +116,7 @@ def with_unit_options(daemon: Daemon, settings: Settings, *, only_paths: bool = 
     if not (unit := _unit_for(daemon, settings)):
         return settings
     group = MEMBERS[unit].group
-    if not _options_of(group) or (
+    if not options_of(group) or (
         _show(group, "UnitFileState") == "disabled" and _show(group, "ActiveState") != "active"
     ):
         return settings
@@ -143,7 +143,7 @@ def _options_text(group: str) -> str:
         return ""
 
 
-def _options_of(group: str) -> list[str]:
+def options_of(group: str) -> list[str]:
     """The words in a group's options file."""
     return options_in(_options_text(group), group)
 
@@ -182,7 +182,7 @@ def option_for_unit(name: str, value: str) -> str:
 
 def _unit_settings(unit: str, settings: Settings) -> Settings:
     """The options in a unit's options file, with `settings` as their defaults."""
-    return parse(_options_of(MEMBERS[unit].group), settings.options)
+    return parse(options_of(MEMBERS[unit].group), settings.options)
 
 
 def _lacking_options(unit: str, settings: Settings) -> list[str]:
@@ -208,7 +208,7 @@ def replace_options(daemon: Daemon, settings: Settings, values: Mapping[str, str
     if not (unit := _unit_for(daemon, settings)):
         return False
     group = MEMBERS[unit].group
-    options = _options_of(group)
+    options = options_of(group)
     others = [word for word in options if not word.startswith(tuple(f"--{name}=" for name in values))]
     if others == options and _show(group, "ActiveState") != "active" and _show(group, "UnitFileState") != "enabled":
         return False
@@ -282,16 +282,10 @@ def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> Non
     options. Otherwise they are replaced, except for `_lasting_options`.
     """
     need_systemd()
-    folder = Path(UNIT_FOLDER)
-    # Do not write units if the Debian package provides them, because copies in this directory would hide its later
-    # versions.
-    if (folder / f"{group}.service").exists() or not _is_ours(Path(PACKAGED_UNITS, f"{group}.service")):
-        # A relay may be added to a machine with upstream's units, which the other units would hide.
-        install_units(folder, only_group=group if group == "ovn-relay" else "")
+    update_units(group)
     if options:
         _write_options(group, [*_lasting_options(group, options), *options])
-    before = {daemon.name: _arguments(daemon) for daemon in daemons}
-    _systemctl("daemon-reload")
+    before = {daemon.name: arguments_of(daemon) for daemon in daemons}
     _systemctl("enable", group)
     if options and _show(group, "ActiveState") == "active":
         _systemctl("reload", group)
@@ -299,6 +293,17 @@ def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> Non
     _systemctl("start", group)
     say(f"{group} will start at boot.")
     _warn_of_lost_options(daemons, before, Path(options_file(group)))
+
+
+def update_units(group: str) -> None:
+    """Give systemd this release's units for a group."""
+    folder = Path(UNIT_FOLDER)
+    # Do not write units if the Debian package provides them, because copies in this directory would hide its later
+    # versions.
+    if (folder / f"{group}.service").exists() or not _is_ours(Path(PACKAGED_UNITS, f"{group}.service")):
+        # A relay may be added to a machine with upstream's units, which the other units would hide.
+        install_units(folder, only_group=group if group == "ovn-relay" else "")
+    _systemctl("daemon-reload")
 
 
 def _lasting_options(group: str, new: Sequence[str]) -> list[str]:
@@ -311,11 +316,11 @@ def _lasting_options(group: str, new: Sequence[str]) -> list[str]:
     def name_of(word: str) -> str:
         return word.partition("=")[0].removeprefix("--").removeprefix("no-")
 
-    others = (word for word in takewhile("--".__ne__, _options_of(group)) if name_of(word) not in map(name_of, new))
+    others = (word for word in takewhile("--".__ne__, options_of(group)) if name_of(word) not in map(name_of, new))
     return [word for word in others if group == "openvswitch-switch" or DATABASE_PATH.fullmatch(name_of(word))]
 
 
-def _arguments(daemon: Daemon) -> set[str]:
+def arguments_of(daemon: Daemon) -> set[str]:
     """The options with values that a running daemon was started with."""
     try:
         return {
@@ -329,7 +334,7 @@ def _arguments(daemon: Daemon) -> set[str]:
 
 def _warn_of_lost_options(daemons: Iterable[Daemon], before: Mapping[str, set[str]], file: Path) -> None:
     for daemon in daemons:
-        if (now := _arguments(daemon)) and (lost := before[daemon.name] - now):
+        if (now := arguments_of(daemon)) and (lost := before[daemon.name] - now):
             warn(f"Warning: {daemon.name} now runs without {' '.join(sorted(lost))}; its options are in {file}.")
 
 

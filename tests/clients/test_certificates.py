@@ -41,8 +41,9 @@ def test_the_northbound_database_follows_revocations_and_lists_expiring_certific
         run(hosts, "host1", "ovn-ctl start_northd; ovn-nbctl ls-add net0")
         join(hosts, "host2", "host2")
         assert "host9: valid until" in follow(hosts, blocks(TLS, "List and cancel invitations"))
-        set_up, check = blocks(TLS, "TLS for the northbound database")
-        assert "(net0)" in follow(hosts, [set_up, check])
+        invite, use = blocks(TLS, "Invite a northbound client")
+        assert "(net0)" in follow(hosts, [invite, use])
+        check = use.replace("ovn-ctl join TOKEN", "")
 
         own = shlex.quote(
             run(hosts, "host2", "openssl x509 -x509toreq -in /etc/ovn/host-cert.pem -signkey /etc/ovn/host-privkey.pem")
@@ -74,7 +75,7 @@ def test_a_new_ca_excludes_a_host_from_the_upstream_server():
         assert "ignores revocations" in run(hosts, "host1", "ovn-ctl remove-host compute2 2>&1")
         eventually(lambda: chassis(hosts) == ["compute1", "compute2"])
 
-        (block,) = blocks("docs/guides/clusters.md", "Excluding a host from the upstream server")
+        (block,) = blocks("tests/integration/clusters_by_options.md", "Excluding a host from the upstream server")
         token = run(hosts, "host1", f"exec 2>/dev/null; {block}")
         run(hosts, "host1", f"ovn-ctl restart_sb_ovsdb {options}")
         run(hosts, "host2", f"ovn-ctl join {token}")

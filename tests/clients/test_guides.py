@@ -32,11 +32,14 @@ def follow(machine, page, *headings):
 def back_up_and_restore(machine):
     machine.sh("ovn-nbctl ls-add sw0")
     uuid = machine.sh(SWITCH)
-    follow(machine, BACKUP, "Take a backup")
+    follow(machine, BACKUP, "Take a backup", "Back up only the configuration")
     machine.sh("ovn-nbctl ls-del sw0")
     follow(machine, BACKUP, "Restore into the running database")
     assert machine.sh(SWITCH) != uuid
     follow(machine, BACKUP, "Restore with the original UUIDs")
+    assert machine.sh(SWITCH) == uuid
+    machine.sh("ovn-nbctl ls-del sw0")
+    follow(machine, BACKUP, "Restore a central node")
     assert machine.sh(SWITCH) == uuid
 
 

@@ -33,13 +33,13 @@ UPGRADE = "docs/guides/upgrade.md"
 INSTALL = "apt-get install ./dist/pyovn_*.deb"
 CHASSIS = "ovn-sbctl --bare --columns=hostname list Chassis | sort | xargs"
 CONNECTIONS = "grep -c 'ssl:.*: connected' /var/log/ovn/ovn-controller.log"
-SERIALS = "for file in $(find /etc/ovn -name '*cert.pem'); do openssl x509 -noout -serial -in $file; done"
+SERIALS = "find /etc/ovn -name '*cert.pem' ! -name 'northbound-*' -exec openssl x509 -noout -serial -in {} ';'"
 CNI_CONFIGURATION = "/etc/cni/net.d/00-net0.conflist"
 REMOTE_NORTHBOUND = {
     "northbound": "ssl:192.0.2.1:6641",
-    "privateKey": "/etc/ovn/host-privkey.pem",
-    "certificate": "/etc/ovn/host-cert.pem",
-    "caCert": "/etc/ovn/central-cacert.pem",
+    "privateKey": "/etc/ovn/northbound-privkey.pem",
+    "certificate": "/etc/ovn/northbound-cert.pem",
+    "caCert": "/etc/ovn/northbound-cacert.pem",
 }
 KERNEL = """
 ls /sys/class/net | grep -v '^vm'; nft list ruleset
@@ -121,7 +121,9 @@ def run_containers(site):
     site["host1"].sh(
         "ovn-nbctl lrp-add r0 r0-sw0 02:00:00:00:00:fe 10.0.0.254/24 -- lsp-add-router-port sw0 sw0-r0 r0-sw0"
     )
-    site.follow(TLS, "TLS for the northbound database")
+    token_of_host3 = site.token
+    site.follow(TLS, "Invite a northbound client")
+    site.token = token_of_host3
     set_up_podman(site["host2"])
     configuration = json.loads(site["host1"].path(CNI_CONFIGURATION).read_text())
     configuration["plugins"][0] |= REMOTE_NORTHBOUND
@@ -157,7 +159,7 @@ def renew_certificates(site):
         site["host1"].sh("ovn-nbctl --wait=hv sync")
     after = {serial for machine in site.machines.values() for serial in machine.sh(SERIALS).split()}
     assert len(before) == len(after) == 5 and not before & after
-    assert site["host1"].sh("ovn-ctl list-certificates").count("valid until") == 5
+    assert site["host1"].sh("ovn-ctl list-certificates").count("valid until") == 6
     # Re-create a container, to check that the CNI plugin works with the new certificate.
     site.add_container(2)
 
@@ -179,7 +181,7 @@ def revoke_a_host(site):
 
 
 def back_up(site):
-    site.follow(BACKUP, "Take a backup", on="host1")
+    site.follow(BACKUP, "Back up only the configuration", on="host1")
 
 
 def restore(site):

@@ -128,12 +128,13 @@ def test_systemd_alone_supervises_the_daemons_through_restarts_and_a_backup_rest
     machine.until(PING)
 
     machine.sh("ovn-ctl invite --db-sb-addr=127.0.0.1 host2")
+    machine.sh("".join(blocks("docs/guides/backup.md", "Take a backup")))
     assert (
         machine.sh("systemctl stop ovn-central; find /run/ovn -name 'ovn?b_db.pid'; rm /var/lib/ovn/ovn?b_db.db") == ""
     )
-    machine.sh("".join(blocks("docs/guides/replace-host.md", "Restore the backup", "Let the hosts connect again")))
+    machine.sh("".join(blocks("docs/guides/backup.md", "Restore a central node")))
     machine.until(
-        "ss -Hltn sport 6652 | grep LISTEN && ovn-nbctl --timeout=5 wait-until Logical_Switch_Port vm1 up=true "
+        "ss -Hltn sport 6642 | grep LISTEN && ovn-nbctl --timeout=5 wait-until Logical_Switch_Port vm1 up=true "
         f"&& {PING}"
     )
     assert_supervised_by_systemd_alone(machine)

@@ -36,7 +36,7 @@ BY_HEADING = (
     "tests/older/test_newer_schemas.py",
     "tests/integration/readers.py",
     "tests/integration/test_g*.py",
-    "tests/integration/test_invited_hosts.py",
+    "tests/integration/test_invited_*.py",
 )
 WITH_COMMANDS = [
     str(page.relative_to(ROOT))

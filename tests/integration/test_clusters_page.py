@@ -1,4 +1,4 @@
-"""The guides to standbys and to clusters work as they are written, on machines in network namespaces."""
+"""The guide to standbys works as written, and so do the clusters of an earlier guide, in network namespaces."""
 
 import json
 import os
@@ -16,7 +16,7 @@ from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
-PAGE = "docs/guides/clusters.md"
+PAGE = "tests/integration/clusters_by_options.md"
 MACHINES = {
     "central1": "192.0.2.1",
     "central2": "192.0.2.2",

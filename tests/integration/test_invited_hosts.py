@@ -77,7 +77,7 @@ def copy(cluster, member, files):
 
 @pytest.fixture
 def cluster():
-    """Three central nodes as docs/guides/clusters.md starts them, with ovn-northd on the last, and two machines with
+    """Three central nodes as clusters_by_options.md starts them, with ovn-northd on the last, and two machines with
     nothing running.
     """
     need("unshare", "nsenter", OVSDB_SERVER)
@@ -186,7 +186,7 @@ def test_doctor_and_metrics_report_a_cluster_without_a_majority(cluster):
 
 
 def test_northd_reaches_a_cluster_with_tls_as_the_guide_describes(cluster):
-    page = "docs/guides/clusters.md"
+    page = "tests/integration/clusters_by_options.md"
     heading = "ovn-northd in a cluster"
     folder = ("/etc/ovn", "$OVN_SYSCONFDIR/ovn")
     (commands,) = blocks(page, heading)
@@ -205,7 +205,7 @@ def test_northd_reaches_a_cluster_with_tls_as_the_guide_describes(cluster):
 
 
 def test_relay_has_tls_on_both_sides_and_refuses_a_revoked_host_that_the_members_accept(cluster):
-    page = "docs/guides/clusters.md"
+    page = "tests/integration/clusters_by_options.md"
 
     def on(host, commands):
         commands = commands.replace("/etc/ovn", "$OVN_SYSCONFDIR/ovn").replace("/var/run/ovn", "$OVN_RUNDIR")

@@ -20,7 +20,6 @@ from pyovn.services.commands import ServiceError
 from pyovn.services.invitation import Application, Refusal, Token, format_token, parse_token
 from pyovn.services.join import apply, redeem
 from pyovn.services.open_invitations import UNKNOWN
-from tests.docs.pages import blocks
 from tests.runtime.central import Central, running_central
 from tests.runtime.certificates import openssl
 from tests.runtime.processes import command
@@ -351,22 +350,6 @@ def test_invitation_warns_of_a_remote_on_this_node_at_which_the_database_does_no
     done = central.ctl("invite", "host1", *central.options, f"--invite-remote={right},{wrong},{relay}")
     (warning,) = (line for line in done.stderr.splitlines() if line.startswith("Warning"))
     assert f"does not listen for hosts at {wrong}." in warning and right.replace("ssl:127.0.0.1", "pssl") in warning
-
-
-def test_invited_host_connects_to_a_replaced_central_node_that_follows_the_guide(central, tmp_path):
-    membership = redeem(central.invite("host1"), tmp_path)
-    central.must("stop_ovsdb")
-    (central.folder / "ovnsb_db.db").unlink()
-    central.start_server("sb")
-    with pytest.raises(ConnectionRefusedError):
-        central.connect(membership)
-    (commands,) = blocks("docs/guides/replace-host.md", "Let the hosts connect again")
-    for line in (
-        commands.replace("/etc", str(central.folder)).replace("6652", f"{central.ports[0]}:127.0.0.1").splitlines()
-    ):
-        central.sbctl(*line.split()[1:])
-    eventually(lambda: "bound_port" in central.sbctl("list", "Connection"))
-    assert central.accepts(membership) and 'role="ovn-controller"' in central.sbctl("get-connection")
 
 
 def test_node_that_has_only_the_certificates_of_the_cas_refuses_to_invite(tmp_path):

@@ -115,6 +115,8 @@ def _server_command(
             yield "--outgoing-" + option.removeprefix("--")
     if options["create-insecure-remote"] == "yes":
         yield f"--remote=ptcp:{options['port']}:{bracketed(options['addr'])}"
+    if options["members-remote"]:
+        yield f"--remote={options['members-remote']}"
     if is_backup:
         yield f"--sync-from={_address(options, 'sync-from')}"
 

@@ -137,6 +137,7 @@ def ovn_defaults(ovn: Folders, ovs: Folders) -> dict[str, str]:
             f"db-{name}-cluster-remote-addr": "",
             f"db-{name}-cluster-remote-proto": "tcp",
             f"db-{name}-cluster-remote-port": str(between),
+            f"db-{name}-members-remote": "",
             f"ovn-{name}-log": "-vconsole:off -vfile:info",
             f"ovn-{name}-logfile": f"{ovn.logs}/ovsdb-server-{name}.log",
         }

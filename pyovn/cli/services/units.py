@@ -117,6 +117,9 @@ GROUPS = {
     ),
 }
 
+UPKEEP, MEMBER_RELAY = "ovn-member", "ovsdb-server-hosts"
+"""The daemons that a central node runs only as a member of a cluster."""
+
 MEMBERS = {
     "ovsdb-server": Member("Open vSwitch database", "openvswitch-switch", "ovsdb-server"),
     "ovs-vswitchd": Member("Open vSwitch switch", "openvswitch-switch", "ovs-vswitchd", "ovsdb-server"),
@@ -125,6 +128,8 @@ MEMBERS = {
     ),
     "ovn-ovsdb-server-nb": Member("OVN northbound database", "ovn-central", "ovsdb-server-nb"),
     "ovn-ovsdb-server-sb": Member("OVN southbound database", "ovn-central", "ovsdb-server-sb"),
+    "ovn-member": Member("OVN cluster membership", "ovn-central", UPKEEP, "ovn-ovsdb-server-sb"),
+    "ovn-ovsdb-server-hosts": Member("OVN cluster's relay for hosts", "ovn-central", MEMBER_RELAY, "ovn-member"),
     "ovn-northd": Member("OVN northd", "ovn-central", "ovn-northd", "ovn-ovsdb-server-nb ovn-ovsdb-server-sb"),
     "ovn-controller": Member("OVN controller", "ovn-host", "ovn-controller", "openvswitch-switch"),
     "ovn-ovsdb-server-sb-relay": Member("OVN southbound relay", "ovn-relay", "ovsdb-server-sb-relay"),

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from pyovn.controller.facts import process
 from pyovn.controller.host.chassis import set_keys
+from pyovn.controller.host.remotes import learned_remotes
 from pyovn.controller.host.settings import (
     DEFAULT_DATAPATH,
     bridge_name,
@@ -37,7 +38,7 @@ are removed, because ovs-vswitchd would otherwise never forward.
 
 @query
 def bridge_operations(db: Engine) -> tuple[Operation, ...]:
-    """The operations that create the bridge or correct its settings."""
+    """The operations that create the bridge, or correct its settings and the host's."""
     ref = open_vswitch(db)
     switch = db.get(vswitch.OpenvSwitch, ref) if ref else None
     if switch is None:
@@ -48,6 +49,7 @@ def bridge_operations(db: Engine) -> tuple[Operation, ...]:
         *(_new_bridge(db, switch) if bridge is None else (*_settings(db, bridge), *_secured(switch, bridge))),
         *_datapath(switch, bridge),
         *_switch_settings(db, switch),
+        *learned_remotes(db, switch),
     )
 
 

@@ -90,6 +90,14 @@ CASES = {
         REMOTE | BEHIND | listener("pssl:6652") | remotes(FROM_TABLE, "ptcp:6642") | listening("*:6642"),
         CLOSED,
     ),
+    "listeners with and without TLS for one port": (
+        REMOTE | listener("pssl:6642:192.0.2.1") | remotes(FROM_TABLE, "ptcp:6642") | listening("*:6642"),
+        "cannot listen at ptcp:6642 or pssl:6642:192.0.2.1",
+    ),
+    "second listener whose port another program has": (
+        REMOTE | listener("pssl:6652") | remotes(FROM_TABLE, "ptcp:6642") | listening("*:6642", others=["*:6652"]),
+        "cannot listen at pssl:6652",
+    ),
     "two listeners for one port": (
         REMOTE
         | BEHIND

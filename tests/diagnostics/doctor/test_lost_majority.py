@@ -21,7 +21,8 @@ Servers:
 
 
 def test_stale_member_is_named_after_the_majority_is_lost():
-    (finding,) = clusters(SimpleNamespace(settled_clusters={"OVN_Northbound": parse_cluster_status(STATUS)}))
+    node = SimpleNamespace(is_invited_member=False, settled_clusters={"OVN_Northbound": parse_cluster_status(STATUS)})
+    (finding,) = clusters(node)
     assert finding.evidence.endswith(
         "no contact with bbbb at tcp:192.0.2.2:6643 and cccc at tcp:192.0.2.3:6643, which has been replaced"
     )

@@ -309,7 +309,9 @@ def test_doctor_blames_the_disk_for_rows_that_a_database_cannot_write(system):
 
 def test_doctor_advises_restarting_a_cluster_member_that_has_failed():
     status = parse_cluster_status("Address: tcp:192.0.2.1:6643\nStatus: failed\n")
-    (finding,) = redundancy.clusters(SimpleNamespace(settled_clusters={"OVN_Southbound": status}))
+    (finding,) = redundancy.clusters(
+        SimpleNamespace(is_invited_member=False, settled_clusters={"OVN_Southbound": status})
+    )
     assert line_of(finding.fix).startswith("ovn-ctl restart_sb_ovsdb") and "other members" not in line_of(finding.fix)
 
 

@@ -1,4 +1,5 @@
-"""Checks that other hosts can reach the central node's southbound database, or a relay of it.
+"""Checks that other hosts can reach the central node's southbound database or a relay of it, and that no
+listener has failed.
 
 A new southbound database has neither listeners nor chassis. So the check also looks for hosts in the data that a
 restore brings back: the northbound database and the hosts' CA.
@@ -19,9 +20,16 @@ from pyovn.diagnostics.tools.doctor.daemons import are_all_behind
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
 )
-from pyovn.diagnostics.tools.doctor.node import RELAY, SERVERS, SOUTHBOUND, Node
+from pyovn.diagnostics.tools.doctor.node import NORTHBOUND, RELAY, SERVERS, SOUTHBOUND, Node
 from pyovn.diagnostics.tools.doctor.redundancy import conflicting_cluster
-from pyovn.diagnostics.tools.doctor.sockets import Listener, ip_versions, is_foreign, listeners_of, loopback_sessions
+from pyovn.diagnostics.tools.doctor.sockets import (
+    Listener,
+    failed_listeners,
+    ip_versions,
+    is_foreign,
+    listeners_of,
+    loopback_sessions,
+)
 from pyovn.diagnostics.tools.doctor.system import CannotCheck
 from pyovn.packet.address_list import is_loopback
 from pyovn.schemas import nb, sb
@@ -33,11 +41,32 @@ _PORT_NOTE = "with the port in the hosts' external_ids:ovn-remote"
 
 def southbound_listeners(node: Node) -> Iterator[Fault]:
     """Check that the southbound database listens on the network if there are other hosts, and that at least one of them
-    is registered.
+    is registered. Also check that none of its listeners has lost its port.
     """
+    yield from list(_unreachable(node)) or _failed(node, _server_for_hosts(node), "southbound", sb.Connection)
+
+
+def northbound_listeners(node: Node) -> Iterator[Fault]:
+    """Check that no listener of the northbound database has lost its port, to another listener or program."""
+    yield from _failed(node, SERVERS[NORTHBOUND], "northbound", nb.Connection)
+
+
+def _server_for_hosts(node: Node) -> str:
+    return RELAY if node.is_invited_member and node.has_relay else SERVERS[SOUTHBOUND]
+
+
+def _failed(node: Node, server: str, name: str, table: type[nb.Connection | sb.Connection]) -> Iterator[Fault]:
+    rows = [row.target for row in node.rows(table, "target")]
+    for target, reason, fix in failed_listeners(node, server, rows):
+        yield host_fault(f"the {name} database cannot listen at {target}", reason, fix)
+
+
+def _unreachable(node: Node) -> Iterator[Fault]:
+    if node.is_invited_member and not node.has_relay:
+        raise CannotCheck("this member's relay is not running")
     if (status := node.settled_clusters.get(SOUTHBOUND)) and conflicting_cluster(node, SOUTHBOUND, status):
         raise CannotCheck("hosts must not connect to this server while it forms a second cluster")
-    listeners = listeners_of(node, SERVERS[SOUTHBOUND])
+    listeners = listeners_of(node, _server_for_hosts(node))
     local = _local_names(node)
     in_this_zone = [row.name for row in node.all_chassis if "is-remote" not in row.other_config]
     others = sorted(name for name in in_this_zone if name not in local)

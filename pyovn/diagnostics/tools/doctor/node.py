@@ -349,6 +349,11 @@ class Node:
         """Whether a relay of the southbound database runs here, or has crashed."""
         return self.system.exists(self.control_socket(RELAY))
 
+    @cached_property
+    def is_invited_member(self) -> bool:
+        """Whether this machine belongs to a cluster that `ovn-ctl invite --central` has built."""
+        return SOUTHBOUND in self.servers and self.system.exists(f"{self.ovn_directory}/cluster-member.json")
+
     def relay_rows(self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()) -> list[T]:
         """Like `current_rows`, from the local relay."""
         fetch = partial(self.fetch, remote=f"unix:{self._ovn_rundir}/{RELAY}.sock")

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.fix import Blank, chained, command, line_of
+from pyovn.core.remote import parse_remote
 from pyovn.diagnostics.tools.doctor.daemons import older_cluster
 from pyovn.diagnostics.tools.doctor.findings import (
     host_fault,
@@ -25,8 +26,9 @@ _SHORT = {NORTHBOUND: "nb", SOUTHBOUND: "sb"}
 
 def clusters(node: Node) -> Iterator[Fault]:
     """Check that all members that count toward the majority are present, and that no local server has taken the place
-    of a member.
+    of a member. Also check that the cluster has more than two members, and that this member's daemons run.
     """
+    yield from _stopped_daemons(node)
     for database, status in node.settled_clusters.items():
         if other := conflicting_cluster(node, database, status):
             yield _second_cluster(node, database, status, other)
@@ -39,11 +41,34 @@ def clusters(node: Node) -> Iterator[Fault]:
         elif status.fault:
             problem = f"this machine's server of {database} is not connected to its cluster"
             advice = "a majority must run, and reach each other's cluster ports"
+            if node.is_invited_member:
+                advice += "; if they are lost for good, run `ovn-ctl recover-cluster` here"
             fix = command("ovn-ctl", f"status_{_SHORT[database]}_ovsdb", host="the other members", advice=advice)
             yield host_fault(problem, f"its cluster/status is `{status.fault}`{_absentees(status)}", fix)
         else:
             yield from (_absent(node, database, status, member) for member in status.members if member.absence)
             yield from _shared_addresses(database, status)
+            if database == SOUTHBOUND and len(status.members) == 2 and not any(each.absence for each in status.members):
+                yield _two_members(node)
+
+
+def _stopped_daemons(node: Node) -> Iterator[Fault]:
+    if not node.is_invited_member:
+        return
+    jobs = {RELAY: "its relay does not serve hosts", "ovn-member": "it learns of no revocations or members"}
+    for daemon, consequence in jobs.items():
+        if error := error_of(partial(node.system.ask, daemon, "version")):
+            problem = f"a daemon of this member does not answer, so {consequence}"
+            yield unanswered(problem, error, command("ovn-ctl", "restart_northd"))
+
+
+def _two_members(node: Node) -> Fault:
+    advice = "" if node.is_invited_member else "after you have converted the cluster; or add a member with its options"
+    return host_fault(
+        "the cluster has only two members, which is less safe than one, so it needs a third",
+        "writes need both of them",
+        command("ovn-ctl", "invite", "--central", Blank("NAME"), advice=advice),
+    )
 
 
 def _absentees(status: ClusterStatus) -> str:
@@ -101,6 +126,8 @@ def _absent(node: Node, database: str, status: ClusterStatus, member: Member) ->
         return host_fault(f"{name} has been replaced, but still counts toward the majority", evidence, kick)
     rejoin = f"and let the machine join again with --db-{_SHORT[database]}-cluster-remote-addr"
     advice = f"if it is gone or has lost its database file, run `{line_of(kick)}` here, {rejoin}"
+    if node.is_invited_member:
+        advice = f"if it is gone, run `ovn-ctl remove-member {parse_remote(member.address).host}` here"
     fix = command("pyovn", "doctor", host="that machine", advice=advice)
     return host_fault(f"{name} is absent, but still counts toward the majority", f"{member.absence}; {count}", fix)
 

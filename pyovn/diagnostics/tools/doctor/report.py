@@ -104,6 +104,7 @@ CHECKS = {
         in_why=[InWhy(daemons.controller, explains_no=True)],
     ),
     "southbound listeners": Check(listeners.southbound_listeners, Role.SOUTHBOUND_SERVER),
+    "northbound listeners": Check(listeners.northbound_listeners, Role.SOUTHBOUND_SERVER),
     "relay listeners": Check(listeners.relay_listeners, Role.RELAY),
     "other hosts": Check(other_hosts, Role.CENTRAL),
     "gateways": Check(tunnels.gateways, Role.CENTRAL, sees_changes=True),

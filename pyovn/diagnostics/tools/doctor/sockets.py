@@ -7,7 +7,8 @@ remotes includes those that have failed. So the kernel's list of sockets decides
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from itertools import combinations
 from typing import NamedTuple
 
 from pyovn.catalogue.fix import Blank, Fix, atom, command, joined
@@ -23,6 +24,7 @@ from pyovn.packet.address_objects import as_address
 from pyovn.schemas import sb
 
 FROM_TABLE = f"db:{SOUTHBOUND},SB_Global,connections"
+_TAKEN = "another program has that port"
 _ANY_ADDRESS = ("", "*", "0.0.0.0", "::")
 
 
@@ -122,6 +124,40 @@ def _listener_of(row: sb.Connection, *, is_requested: bool) -> Listener:
     return listener
 
 
+def failed_listeners(node: Node, server: str, rows: Iterable[str]) -> Iterator[tuple[str, str, Fix]]:
+    """The listeners of a server that have certainly failed, each with the reason and the fix.
+
+    `rows` has the targets of the table Connection. Another server may use a row too, so one that is merely closed does
+    not count.
+    """
+    remotes = node.system.ask(server, "ovsdb-server/list-remotes").split()
+    targets = [*remotes, *(rows if any(remote.startswith("db:") for remote in remotes) else ())]
+    listeners = [Listener(target) for target in targets if target.startswith(("ptcp:", "pssl:"))]
+    listeners = [each for each in listeners if each.port != "0" and not is_foreign(node, each.address)]
+    sockets = _sockets(node, server) or []
+    of_relay = (_sockets(node, RELAY) or []) if node.has_relay else []
+    served = {each.port for each in (*sockets, *of_relay) if each.is_own}
+    for port in sorted({each.port for each in listeners}):
+        on_port = [each for each in listeners if each.port == port]
+        if clash := next(filter(_clash, combinations(on_port, 2)), None):
+            advice = "without the listener that you do not need, or remove its Connection row"
+            fix = with_its_options("restart_northd", advice=advice)
+            yield " or ".join(each.target for each in clash), f"only one of them can have port {port}", fix
+        elif port not in served and any(each.port == port for each in sockets):
+            yield on_port[0].target, _TAKEN, _owner_fix(port)
+
+
+def _clash(pair: tuple[Listener, Listener]) -> bool:
+    """Whether two listeners of one port need the same address, and only one has TLS."""
+    first, second = pair
+    is_shared = first.address == second.address or first.address in _ANY_ADDRESS or second.address in _ANY_ADDRESS
+    return is_shared and first.target.startswith("pssl:") != second.target.startswith("pssl:")
+
+
+def _owner_fix(port: str) -> Fix:
+    return command("ss", "-ltnp", "sport", "=", f":{port}", advice="and stop that program")
+
+
 def loopback_sessions(node: Node) -> int:
     """The number of clients at the southbound server's loopback listeners, as far as the table Connection shows."""
     count = 0
@@ -202,8 +238,8 @@ def _examine(node: Node, server: str, listener: Listener, status: dict[str, str]
         failure = f"this machine does not have that address; it has {some_of(own_addresses(node)) or 'none'}"
         fix = _address_fix(node, server, listener)
     elif any(not socket.is_own for socket in on_port):
-        failure = "another program has that port"
-        fix = command("ss", "-ltnp", "sport", "=", f":{listener.port}", advice="and stop that program")
+        failure = _TAKEN
+        fix = _owner_fix(listener.port)
     else:
         failure = error or "the server has no such socket, and its log has the reason"
         restart = "restart_sb_relay_ovsdb" if server == RELAY else "restart_sb_ovsdb"

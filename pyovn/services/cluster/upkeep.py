@@ -1,0 +1,133 @@
+"""The work of `ovn-member`, the daemon that keeps a member in step with its cluster.
+
+Each round compares the wanted state with the present one, so a round that fails needs no repair.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import time
+from contextlib import suppress
+
+from pyovn.cli.services import ovn
+from pyovn.cli.services.settings import Folders, Settings
+from pyovn.cli.services.units import UPKEEP
+from pyovn.core.management import SET_REMOTES
+from pyovn.core.number import whole_number
+from pyovn.ovsdb.client.cluster_status import ClusterStatus
+from pyovn.runtime.certificates import read_certificate
+from pyovn.schemas.sb_settings import GlobalIds
+from pyovn.services import commands, renewal, service
+from pyovn.services.authorities import CENTRAL, HOSTS, Authorities
+from pyovn.services.cluster import shared_records
+from pyovn.services.cluster.member import CLIENT_PORTS, DATABASES, Member, need_member, write_member
+from pyovn.services.cluster.shared_records import MEMBER, RENEWED, read_records, with_prefix, write_records
+from pyovn.services.cluster.status import addresses_in, has_left, status_of
+from pyovn.services.northbound_clients import NorthboundClients
+from pyovn.services.open_invitations import Invitations
+from pyovn.services.southbound import Database, Southbound
+
+RENEWAL_S = 90 * 86400
+"""A member renews its certificates this long before one expires, which is before `pyovn doctor` warns."""
+
+log = logging.getLogger("member")
+
+
+class Upkeep:
+    """Remembers what the last rounds have done, so that an idle round is cheap."""
+
+    def __init__(self, settings: Settings, folders: Folders) -> None:
+        self._settings = settings
+        self._folders = folders
+        self._southbound = Southbound(settings)
+        self._authorities = Authorities.of(folders)
+        self._clients = NorthboundClients(self._authorities)
+        self._exchanged: object = None
+        self._disconnected: set[str] = set()
+        self._told_northd: object = None
+
+    def run_round(self) -> None:
+        member = need_member(self._folders)
+        try:
+            status = status_of(self._southbound)
+        except commands.ServiceError:
+            if not has_left(self._southbound):
+                raise
+            self._retire(member)
+            return
+        if status.fault or not status.leader:
+            self._renew({})
+            return
+        records = read_records(self._southbound)
+        self._exchange(records)
+        member = self._follow_members(member, status)
+        self._publish(member, status, records)
+        self._renew(records)
+        self._tell_northd(member)
+
+    def _retire(self, member: Member) -> None:
+        log.info("this member has been removed from its cluster, so its daemons stop")
+        write_member(self._folders, member._replace(has_left=True))
+        paths = [f"--{name}={self._settings[name]}" for name in self._settings.given]
+        commands.run_apart("ovn-ctl", "stop_northd", *paths, log=f"{self._folders.logs}/{UPKEEP}.log")
+
+    def _exchange(self, records: dict[str, str]) -> None:
+        authorities = self._authorities
+        files = authorities.revocation_file, authorities.issued_folder, self._clients.folder
+        state = records, [os.stat(file).st_mtime_ns for file in files if os.path.exists(file)]
+        if state == self._exchanged:
+            return
+        # A host that was connected to this member may have registered again before its revocation arrived.
+        for name in set(shared_records.exchange(self._southbound, authorities)) - authorities.certified_names():
+            log.info("the certificates of %s have been revoked", name)
+            self._southbound.ctl("--if-exists", "chassis-del", name)
+        # Upstream's server verifies a client only when it connects.
+        revoked = self._clients.texts().keys() - self._clients.valid().keys()
+        if revoked - self._disconnected:
+            service.ask(Database(self._settings, "nb").server, "ovsdb-server/reconnect")
+        self._disconnected = revoked
+        self._exchanged = state
+
+    def _follow_members(self, member: Member, status: ClusterStatus) -> Member:
+        others = tuple(address for address in addresses_in(status) if address != member.address)
+        if others != member.others:
+            member = member._replace(others=others)
+            write_member(self._folders, member)
+            log.info("the members are now %s", ", ".join(member.addresses))
+        return member
+
+    def _publish(self, member: Member, status: ClusterStatus, records: dict[str, str]) -> None:
+        """Publish this member's name. The leader, whose list of members is the latest, also publishes that."""
+        wanted = {MEMBER + member.address: member.name}
+        gone = []
+        if status.leader == status.address:
+            gone = [MEMBER + address for address in with_prefix(records, MEMBER) if address not in member.addresses]
+            if port := self._southbound.port_for_hosts(member.address):
+                wanted[GlobalIds.ovn_remotes] = member.remotes(port)
+        write_records(self._southbound, {key: each for key, each in wanted.items() if records.get(key) != each}, gone)
+
+    def _renew(self, records: dict[str, str]) -> None:
+        """Renew the member's certificates if one expires soon, or if another member has run `renew-central`."""
+        authorities = self._authorities
+        key, certificate = authorities.central_files
+        files = certificate, authorities.ca_cert(CENTRAL), authorities.ca_cert(HOSTS)
+        present = [read_certificate(file) for file in files]
+        now = time.time()
+        renewed_at = whole_number(records.get(RENEWED, ""))
+        if not any(each.ends < now + RENEWAL_S or each.begins < renewed_at <= now for each in present):
+            return
+        with authorities.locked():
+            # A token names the present certificate.
+            if not Invitations(authorities).unused():
+                renewal.renew_own(authorities, key, certificate, log.info)
+
+    def _tell_northd(self, member: Member) -> None:
+        northd = ovn.northd(self._settings, self._folders)
+        state = service.pid_of(northd), member.addresses
+        if state != self._told_northd:
+            # If it is stopped, busy or upstream's, try again in the next round. It gets the list at its start too.
+            with suppress(commands.ServiceError):
+                remotes = (member.remotes(CLIENT_PORTS[name]) for name in DATABASES)
+                service.ask(northd, SET_REMOTES, *remotes, patience_s=1.0)
+                self._told_northd = state

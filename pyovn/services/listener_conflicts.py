@@ -1,0 +1,57 @@
+"""Refuses to start a database server that would have one listener with TLS and one without on the same port.
+
+Only the first would open, so some clients could not connect, or would need no certificate. Two listeners of the same
+kind are harmless.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from contextlib import suppress
+
+from pyovn.cli.services.daemon import Daemon
+from pyovn.core.remote import Remote, RemoteError, parse_remote
+from pyovn.services.commands import ServiceError, run
+
+_WILDCARDS = ("", "0.0.0.0", "::")
+
+
+def refuse_shared_port(server: Daemon) -> None:
+    """Compare the listeners on a server's command line with each other, and with those in its database's file."""
+    remotes = [word.removeprefix("--remote=") for word in server.command if word.startswith("--remote=")]
+    given = _listeners(remotes)
+    if not any(remote.scheme == "ptcp" for remote in given.values()):
+        return
+    stored = _listeners(_stored_targets(server))
+    for text, plain in given.items():
+        for other_text, other in (given | stored).items():
+            is_same_address = plain.host == other.host or plain.host in _WILDCARDS or other.host in _WILDCARDS
+            if (plain.scheme, other.scheme) == ("ptcp", "pssl") and 0 < plain.port == other.port and is_same_address:
+                option = f"--db-{server.name.removeprefix('ovsdb-server-')}"
+                raise ServiceError(
+                    f"{server.name} would have two listeners on port {plain.port}: {text} and {other_text}. "
+                    f"Leave out {option}-create-insecure-remote, or choose another {option}-port"
+                )
+
+
+def _listeners(targets: list[str]) -> dict[str, Remote]:
+    found = {}
+    for target in targets:
+        with suppress(RemoteError):
+            if target.startswith(("ptcp:", "pssl:")):
+                found[target] = parse_remote(target)
+    return found
+
+
+def _stored_targets(server: Daemon) -> list[str]:
+    """The targets in the table Connection. If the file cannot be read, a later step reports that."""
+    specs = [word.removeprefix("--remote=db:") for word in server.command if word.startswith("--remote=db:")]
+    if not specs or not server.file or not os.path.exists(server.file.path):
+        return []
+    select = {"op": "select", "table": "Connection", "where": [], "columns": ["target"]}
+    try:
+        printed = run("ovsdb-tool", "query", server.file.path, json.dumps([specs[0].partition(",")[0], select]))
+    except ServiceError:
+        return []
+    return [row["target"] for row in json.loads(printed)[0].get("rows", ())]
