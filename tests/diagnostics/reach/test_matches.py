@@ -100,3 +100,15 @@ def test_protocol_and_port_specifications_round_trip(text: str) -> None:
 def test_invalid_protocol_and_port_specification_is_refused(text: str) -> None:
     with pytest.raises(BadTraffic):
         parse_traffic(text.split())
+
+
+def test_flows_that_all_require_one_port_are_looked_up_by_their_addresses() -> None:
+    network = ReadNetwork(None, None)
+    matches = [f'ip && ip4.dst == 10.0.0.{n} && inport == "gateway"' for n in range(100)] + ['inport == "gateway"']
+    index = FlowIndex({match: sb.LogicalFlow(match, match=match, actions="next;") for match in matches})
+    table = LogicalTable([index])
+    fields = entering(None, network.port_number("gateway"), 0, []).fields
+    fields[slot.ETH_TYPE] = ETH_IPV4
+    fields[slot.NW_DST] = 0x0A000007
+    found = table.candidates(fields, [], network.port_number.names.__getitem__)
+    assert {flow.match for flow in found} == {matches[7], matches[-1]}

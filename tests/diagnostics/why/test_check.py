@@ -252,3 +252,32 @@ def test_unknown_traffic_within_a_group_leaves_no_failure_from_a_vm_to_itself(ne
 def test_kinds_of_traffic_can_be_separated_by_commas(traffic):
     written, plain = parse_expectations("rules", f"never a b {traffic}\nnever a b tcp/22 udp/53,123")
     assert describe(written.traffic) == describe(plain.traffic)
+
+
+ONLY_UNSPECIFIED = "acl-add web to-lport 1 'ip4.src != 0.0.0.0' drop -- acl-add web to-lport 2 ip6 drop"
+
+
+def test_secured_vm_reaches_its_neighbor_from_the_unspecified_address_only_with_dhcp(net):
+    type_in(net, f"{SECURED} -- {ONLY_UNSPECIFIED}")
+    assert run(net, "never vm1 vm3 tcp udp/68").status == 0
+    outcome = run(net, "never vm1 vm3 udp/67")
+    assert outcome.status == 1 and "from 0.0.0.0" in outcome.out, outcome.out
+
+
+def test_work_for_secured_senders_on_the_switch_of_the_targets_is_proportional_to_their_number(net):
+    (expectation,) = parse_expectations("", "never any vm2 tcp/22")
+
+    def work_with(numbers):
+        addresses = {f"p{n}": f"'02:00:00:00:09:{n:02x} 10.0.2.{n}'" for n in numbers}
+        ports = (
+            f"lsp-add db {p} -- lsp-set-addresses {p} {a} -- lsp-set-port-security {p} {a}"
+            for p, a in addresses.items()
+        )
+        type_in(net, " -- ".join(ports))
+        network = read(net)
+        assert check(network, expectation, False).result == "ok"
+        return network.steps
+
+    type_in(net, DROP)
+    few, some, many = (work_with(range(first, first + 20)) for first in (10, 30, 50))
+    assert many - some <= 1.1 * (some - few)

@@ -9,6 +9,8 @@ the text of each match, and a packet is tested only against the flows that are f
 | `ip4 && ip4.dst == {10.0.0.0/24, 10.0.1.0/24}` | `ip4.dst`, 10.0.0.0 and 10.0.1.0 under the mask of /24 |
 | `ip4.dst == 10.0.0.2 || arp` | None, so every packet is tested against the flow |
 
+Many flows may require one port, as the NAT rules of a gateway port do. They get a second index, by their addresses.
+
 The index only saves time. A match that the expressions do not understand gets no key.
 """
 
@@ -66,6 +68,8 @@ _FORMATS: dict[int, Callable[[int], str]] = {
 
 _EXACT = -1
 """The mask that selects all bits."""
+MAX_FOR_A_PORT = 8
+"""If more flows than this require one port, they are indexed by address too."""
 
 
 class _Comparison(NamedTuple):
@@ -109,7 +113,19 @@ def keys_of(match: str) -> tuple[Key, ...]:
     """The index keys of a match. A matching packet has at least one of them."""
     if (common := _FOR_EACH_VM.fullmatch(match)) and (group := common.lastindex):
         return (Key(_FOR_EACH_VM_FIELDS[group], _EXACT, common[group]),)
-    comparisons = list(map(_Comparison._make, _COMPARISON.findall(required_part(match))))
+    return _keys_among(_comparisons(match))
+
+
+def address_keys_of(match: str) -> tuple[Key, ...]:
+    """Like `keys_of`, as if the match had no conditions on ports."""
+    return _keys_among([comparison for comparison in _comparisons(match) if not comparison.port])
+
+
+def _comparisons(match: str) -> list[_Comparison]:
+    return list(map(_Comparison._make, _COMPARISON.findall(required_part(match))))
+
+
+def _keys_among(comparisons: list[_Comparison]) -> tuple[Key, ...]:
     if not comparisons:
         return (_NO_KEY,)
 
@@ -140,23 +156,27 @@ def _keys_of_prefixes(field: str, prefixes: str) -> tuple[Key, ...]:
 class FlowIndex:
     """The flows of one table by UUID, with an index by the address or port that each flow requires."""
 
-    __slots__ = ("_filed", "_sorted", "flows", "top")
+    __slots__ = ("_by_address", "_filed", "_keys_of", "_sorted", "flows", "top")
 
-    def __init__(self, flows: dict[str, sb.LogicalFlow]) -> None:
+    def __init__(self, flows: dict[str, sb.LogicalFlow], keys: Callable[[str], tuple[Key, ...]] = keys_of) -> None:
         self.flows = flows
+        self._keys_of = keys
         self.top = -1
         """The highest priority among the indexed flows."""
         self._filed: dict[tuple[str, int], dict[str, list[sb.LogicalFlow]]] = {}
         """The flows by field and mask, then by value. It is built on first use."""
         self._sorted: dict[tuple[str, int], list[tuple[int, str]]] = {}
         """The index's values as sorted numbers, for look-ups by range."""
+        self._by_address: dict[tuple[str, str], FlowIndex] = {}
+        """The second indexes, by field and port name."""
 
     def put(self, uuid: str, flow: sb.LogicalFlow | None) -> None:
         """Add, replace or remove a flow."""
         old = self.flows.pop(uuid, None)
         self._sorted.clear()
+        self._by_address.clear()
         if old and self._filed:
-            for field, mask, value in keys_of(old.match):
+            for field, mask, value in self._keys_of(old.match):
                 by_value = self._filed[field, mask]
                 by_value[value] = [other for other in by_value[value] if other is not old]
         if flow is not None:
@@ -166,7 +186,7 @@ class FlowIndex:
 
     def _file(self, flows: Iterable[sb.LogicalFlow]) -> None:
         for flow in flows:
-            for field, mask, value in keys_of(flow.match):
+            for field, mask, value in self._keys_of(flow.match):
                 self._filed.setdefault((field, mask), {}).setdefault(value, []).append(flow)
                 if field and flow.priority > self.top:
                     self.top = flow.priority
@@ -201,10 +221,21 @@ class FlowIndex:
                 for flows in buckets.values():
                     matching += flows
                 continue
-            show = name_of if field.endswith("port") else _FORMATS[source.bits]
-            for masked in {number & mask for number in numbers}:
-                matching += buckets.get(show(masked), ())
+            is_port = field.endswith("port")
+            show = name_of if is_port else _FORMATS[source.bits]
+            for key in map(show, {number & mask for number in numbers}):
+                flows = buckets.get(key, [])
+                if is_port and len(flows) > MAX_FOR_A_PORT:
+                    by_address = self._second_index(field, key)
+                    flows = by_address.unkeyed() + by_address.candidates(fields, boxes, name_of)
+                matching += flows
         return matching
+
+    def _second_index(self, field: str, port: str) -> FlowIndex:
+        if (field, port) not in self._by_address:
+            flows = {flow.uuid: flow for flow in self._filed[field, _EXACT][port]}
+            self._by_address[field, port] = FlowIndex(flows, address_keys_of)
+        return self._by_address[field, port]
 
     def _within(self, field: str, mask: int, origin: WideSource, boxes: list[Box]) -> Iterator[str]:
         """The indexed values that a field has in at least one of the packets."""

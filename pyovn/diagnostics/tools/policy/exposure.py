@@ -302,8 +302,11 @@ def _spoofers_of_vm(network: ReadNetwork, end: End, watch: Watch, terms: Exposur
                 usable = {own.ip: own}
             for address in usable.values():
                 yield Spoofer(PartyMember(entry, address), None, UNICAST, anywhere - MULTICAST[ipv6])
-        elif port.datapath not in watch.near and (secured := secured_addresses(port, ipv6=ipv6)) is not None:
-            # A shortcut: no other source would pass port security and a router.
+        elif (secured := secured_addresses(port, ipv6=ipv6)) is not None:
+            # A shortcut: no other source would pass port security and a router. Without a router, the unspecified
+            # address would pass too, for DHCP, MLD and duplicate address detection.
+            if port.datapath in watch.near:
+                secured += [PortAddress(0, ipv6, -1, mac) for mac in sorted({each.mac for each in secured})]
             for address in secured:
                 yield Spoofer(PartyMember(entry, address), None, ANY_MAC, anywhere)
         else:

@@ -168,6 +168,8 @@ def _genuine(arrival: Arrival, boxes: list[Box]) -> list[Box]:
             own = {IP_SRC: PUBLIC[ipv6] if end == INTERNET else _of_neighbors(network, ipv6)}
         elif spoofer.sources is not None:
             own = {IP_SRC: span_of(end, ipv6=ipv6), ETH_SRC: exactly([spoofer.member.address.mac])}
+        elif spoofer.member.address.ip == 0:
+            continue
         genuine += headers.restricted(boxes, {SENDER: 1 << element, **own})
     return genuine
 
