@@ -64,12 +64,14 @@ class Match(Value, frozen=True, gc=False):
 
     def get(self, field: Field) -> tuple[int, int]:
         """Value and mask of `field`; the mask is 0 if it is not matched."""
-        value = mask = 0
-        by_slot = {at: (v, m) for at, v, m in self.terms if field.slot <= at < field.slot + field.parts}
         if field.parts == 1:
-            value, mask = by_slot.get(field.slot, (0, 0))
-            mask = mask >> field.shift & field.full
-            return value >> field.shift & mask, mask
+            for at, value, mask in self.terms:
+                if at == field.slot:
+                    mask = mask >> field.shift & field.full
+                    return value >> field.shift & mask, mask
+            return 0, 0
+        value = mask = 0
+        by_slot = {at: (v, m) for at, v, m in self.terms}
         for at in range(field.slot, field.slot + field.parts):
             part_value, part_mask = by_slot.get(at, (0, 0))
             value = value << 32 | part_value

@@ -21,6 +21,9 @@ if TYPE_CHECKING:
 
     from pyovn.openflow.messages.tunnel_options import TlvMapping
 
+MANY_ACTIONS = 16
+"""A longer list usually has only `conjunction` or `output` actions, whose types show that they use no field."""
+
 
 def nested(actions: Iterable[Action]) -> Iterator[Action]:
     """Yield each action, followed by the actions nested in it."""
@@ -39,6 +42,8 @@ def options_of(match: Match, actions: Actions) -> list[tuple[int, int]]:
 
 
 def _named(actions: Sequence[Any]) -> Iterator[tuple[int, int]]:
+    if len(actions) > MANY_ACTIONS and not any(map(_operands, set(map(type, actions)))):
+        return
     for action in actions:
         if type(action) is SetField:
             if action.field.slot >= slot.TUN_METADATA0:

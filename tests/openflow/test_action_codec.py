@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from pyovn.openflow.action import (
     Actions,
     ClearActions,
+    Conjunction,
     GotoTable,
     Meter,
     Output,
@@ -117,3 +118,10 @@ def test_set_vlan_pushes_a_tag_after_openflow_1_0() -> None:
 def test_openflow_1_0_actions_are_converted_for_later_versions(old: str, new: str) -> None:
     for version, expected in ((OF10, old), (OF13, new)):
         assert decode_actions(encode_actions(parse_actions(old), version), version) == parse_actions(expected)
+
+
+def test_consecutive_flows_share_long_instructions() -> None:
+    actions = tuple(Conjunction(number, 1, 2) for number in range(100))
+    encoded, other = (encode_instructions(some, OF15) for some in (actions, actions[1:]))
+    assert decode_instructions(encoded, OF15) is decode_instructions(encoded, OF15)
+    assert (decode_instructions(other, OF15), decode_instructions(encoded, OF15)) == (actions[1:], actions)

@@ -112,14 +112,15 @@ def diff_flows(call: OfctlCall) -> int:
         for name in call.words
         if name not in switches
     }
-    sides = {}
+    sides = {name: flows for name, (flows, _) in files.items()}
     version = None
     for call.switch in switches:
         client, chosen = call.connect_for_flows(
             next((usable for _, usable in files.values()), ANY_FORMAT), dumping=True
         )
-        sides[call.switch], version = _flow_set(_on_switch(client, chosen), None), client.version
-    left, right = (sides[source] if source in sides else _flow_set(files[source][0], version) for source in call.words)
+        sides[call.switch], version = _on_switch(client, chosen), client.version
+    unequal = _without_equals(*(sides[source] for source in call.words))
+    left, right = (_flow_set(flows, version if name in files else None) for name, flows in zip(call.words, unequal))
     different = [
         key
         for key in sorted(left.keys() | right.keys())

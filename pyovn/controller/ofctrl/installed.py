@@ -784,7 +784,7 @@ def _learned_flow_deletions(changes: list[Difference]) -> list[FlowMod]:
     """
     outdated = set()
     for _, old, new in changes:
-        if not old or not new:
+        if not old or not new or Learn not in map(type, old.actions):
             continue
         for action in old.actions:
             if not isinstance(action, Learn) or action in new.actions:

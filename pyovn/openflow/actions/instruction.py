@@ -37,6 +37,10 @@ _decoded: dict[tuple[bytes, int], Actions | None] = clearable_dict()
 """A cache of decoded instructions, keyed by bytes and version. Most never recur, so the first occurrence stores only
 None and the second stores the result.
 """
+_last_long: dict[tuple[bytes, int], Actions] = clearable_dict()
+"""The last instructions that were too long for `_decoded`. Consecutive flows have the same ones if many ACLs share the
+addresses of a set.
+"""
 _kept: dict[tuple[int, int], tuple[Actions, bytes]] = clearable_dict()
 """A cache of encoded instructions, keyed by the `id` of their actions. It keeps the actions alive, so that the `id` is
 not reused.
@@ -105,13 +109,20 @@ def decode_instructions(data: bytes, version: int) -> Actions:
 
     Flows with the same instructions share the tuple, to save memory.
     """
-    actions = _decoded.get((data, version))
+    key = data, version
+    if len(data) > _MAX_KEPT_BYTES:
+        actions = _last_long.get(key)
+        if actions is None:
+            _last_long.clear()
+            actions = _last_long[key] = _decode(data, version)
+        return actions
+
+    actions = _decoded.get(key)
     if actions is None:
         if len(_decoded) >= _MAX_KEPT:
             _decoded.clear()
         actions = _decode(data, version)
-        if len(data) <= _MAX_KEPT_BYTES:
-            _decoded[data, version] = actions if (data, version) in _decoded else None
+        _decoded[key] = actions if key in _decoded else None
     return actions
 
 

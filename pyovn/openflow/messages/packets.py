@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.core.caches import text_cache
 from pyovn.core.value import IntEnum
 from pyovn.openflow import ports
 from pyovn.openflow.actions.registry import decode_actions, encode_actions
@@ -28,6 +29,8 @@ NO_COOKIE = ONES64
 """The cookie of a packet-in that was not caused by a flow."""
 PACKET_IN_FORMS = ("OFPT_PACKET_IN", "NXT_PACKET_IN", "NXT_PACKET_IN2")
 """The names of the wire forms, indexed by `PacketInFormat`."""
+RECENT_SENDERS = 64
+"""The number of packet-ins whose metadata is cached. All that one port sends to a service have the same."""
 
 
 class PacketInReason(IntEnum):
@@ -166,6 +169,11 @@ def _out(m: PacketOut, how: Printing) -> str:
     return f"{text} data_len={len(m.data)}\n{_frame(m.data, how) if m.data else ''}"
 
 
+@text_cache(RECENT_SENDERS)
+def _decode_metadata(data: bytes) -> Match:
+    return decode_fields(data, loose=True)
+
+
 _PROPERTIES = PropertyList(
     {
         0: raw("data"),
@@ -174,11 +182,7 @@ _PROPERTIES = PropertyList(
         3: "table:B",
         4: "4x cookie:Q",
         5: "reason:B",
-        6: CodedPart(
-            "metadata",
-            lambda data, _: decode_fields(data, loose=True),
-            lambda match, version: encode_fields(match, version),
-        ),
+        6: CodedPart("metadata", lambda data, _: _decode_metadata(bytes(data)), encode_fields),
         7: raw("userdata"),
         8: CodedPart("continuation", lambda data, _: data[4:], lambda data, _: bytes(4) + data),
     },

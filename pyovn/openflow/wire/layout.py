@@ -182,8 +182,25 @@ class CodedPart(WirePart):
         return data + bytes(-len(data) % self._unit)
 
 
-def raw(name: str, size: str = "", *, padded: bool = False) -> CodedPart:
+class _Rest(WirePart):
+    """A member that has the remaining bytes as they are, such as a packet's data."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+
+    def read(self, data: bytes, at: int, version: int, members: Members) -> int:
+        members[self.name] = data[at:]
+        return len(data)
+
+    def write(self, members: Members, version: int) -> bytes:
+        data: bytes = members[self.name]
+        return data
+
+
+def raw(name: str, size: str = "", *, padded: bool = False) -> WirePart:
     """A member of uninterpreted bytes."""
+    if not size and not padded:
+        return _Rest(name)
     return CodedPart(name, lambda data, version: data, lambda data, version: data, size, padded=padded)
 
 
@@ -238,15 +255,17 @@ class PropertyList(WirePart):
     ) -> None:
         self._parts = {kind: FixedPart(part, {}) if isinstance(part, str) else part for kind, part in parts.items()}
         self._absent = absent or {}
+        self._sizes = {kind: part.size for kind, part in self._parts.items() if isinstance(part, FixedPart)}
+        self._writers = [(kind, part, self._absent.get(part.name, ...)) for kind, part in self._parts.items()]
         self._strict = strict
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         members.update(self._absent)
         for kind, payload in read_properties(data[at:]):
             part = self._parts.get(kind)
-            if isinstance(part, FixedPart) and part.size != len(payload):
+            if kind in self._sizes and self._sizes[kind] != len(payload):
                 raise OpenFlowError(
-                    Fault.OFPBPC_BAD_LEN, f"property {kind} has {len(payload)} bytes instead of {part.size}"
+                    Fault.OFPBPC_BAD_LEN, f"property {kind} has {len(payload)} bytes instead of {self._sizes[kind]}"
                 )
             if part:
                 part.read(payload, 0, version, members)
@@ -255,10 +274,13 @@ class PropertyList(WirePart):
         return len(data)
 
     def write(self, members: Members, version: int) -> bytes:
-        present = (
-            (kind, part) for kind, part in self._parts.items() if members[part.name] != self._absent.get(part.name, ...)
+        return b"".join(
+            [
+                encode_property(kind, part.write(members, version))
+                for kind, part, absent in self._writers
+                if members[part.name] != absent
+            ]
         )
-        return b"".join(encode_property(kind, part.write(members, version)) for kind, part in present)
 
 
 class WireLayout:

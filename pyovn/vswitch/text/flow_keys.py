@@ -314,8 +314,13 @@ def split_outside(text: str) -> Iterator[str]:
         yield word
 
 
+_SLOTS = {name: [part.at for part in parts] for name, parts in KEYS.items()}
+
+
 def format_key(name: str, values: Mapping[int, int], masks: Mapping[int, int], *, whole: bool = False) -> str:
     """Format one key with its matched values, or with `whole` all values. Empty if nothing is matched."""
+    if not whole and masks.keys().isdisjoint(_SLOTS[name]):
+        return ""
     out = []
     for part in KEYS[name]:
         full = (1 << part.bits) - 1
