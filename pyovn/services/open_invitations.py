@@ -9,6 +9,7 @@ with their current certificate instead of a secret.
 
 from __future__ import annotations
 
+import math
 import os
 import secrets
 import shlex
@@ -103,9 +104,10 @@ class Invitations:
     def _open(self) -> dict[Path, Invitation]:
         return {file: invitation for file in self.folder.glob("*.json") if (invitation := _read(file))}
 
-    def cancel(self, name: str) -> int:
-        """Delete the invitations for a name; returns their number."""
-        files = [file for file, invitation in self._open().items() if name in invitation.names]
+    def cancel(self, name: str, made_before: float = math.inf) -> int:
+        """Delete the invitations for a name, or those from before a Unix time; returns their number."""
+        named = (file for file, invitation in self._open().items() if name in invitation.names)
+        files = [file for file in named if file.stat().st_mtime < made_before]
         for file in files:
             file.unlink(missing_ok=True)
         return len(files)

@@ -3,6 +3,7 @@
 `tests/clients/test_cluster.py` has the life of such a cluster under systemd.
 """
 
+import os
 import re
 import shlex
 
@@ -149,12 +150,14 @@ def test_certificates_of_hosts_and_clients_open_only_their_own_ports_and_are_rev
     monitor = f"ovsdb-client {client} monitor ssl:192.0.2.2:6641 OVN_Northbound Logical_Switch"
     site.run("host1", f"({monitor} >/run/monitored 2>&1 || touch /run/ended) >/dev/null 2>&1 &")
     site.until("host1", "grep net0 /run/monitored")
+    site.run("central2", "ovn-ctl invite host1; sleep 1")
     site.run("central1", "ovn-ctl stop_northd")
     assert "can come back" not in site.run("central3", "ovn-ctl remove-host host1")
     site.until("host1", "test -e /run/ended")
     site.run("central1", "ovn-ctl start_northd")
     eventually(lambda: not served(host) | served(client))
-    assert site.run("central1", "ovn-sbctl list Chassis") == ""
+    site.until("central1", 'test -z "$(ovn-sbctl list Chassis)"')
+    assert site.run("central2", "ovn-ctl list-invitations") == ""
 
     site.invite_host("host1", "central3")
     eventually(lambda: served(host) == everywhere(6642))
@@ -206,6 +209,8 @@ def test_removal_keeps_the_majority_and_a_relay_serves_hosts(site):
     assert "remove-member 192.0.2.3" in site.run("central3", "! ovn-ctl --enable join TOKEN")
     site.run("central2", "ovn-ctl remove-member 192.0.2.3")
     site.run("central3", "ovn-ctl --enable join TOKEN")
+    site.run("central1", "ovs-appctl -t /run/ovn/ovnnb_db.ctl cluster/leave OVN_Northbound")
+    site.until("central1", "! ovs-appctl -t /run/ovn/ovnnb_db.ctl ovsdb-server/list-dbs | grep OVN_Northbound")
     site.run("central1", "ovn-ctl remove-member central1")
     assert site.run("central3", "ovn-ctl list-members").count(": present") == 2
     site.run("central3", SYNC)
@@ -276,6 +281,28 @@ def test_hosts_keep_their_northbound_access_until_the_operator_ends_it(site):
     site.run("central2", "ovn-ctl remove-host all-hosts")
     site.until("host1", f"! {as_host}")
     site.run("host1", show.format(AS_CLIENT.format("northbound", "northbound")))
+
+
+def test_two_members_join_at_once_with_ipv6_another_user_and_any_release_of_the_server(site):
+    """With `PYOVN_REFERENCE`, the new members run that release's server."""
+    reference = os.environ.get("PYOVN_REFERENCE")
+    server = f"--cluster-server={reference}/sbin/ovsdb-server" if reference else SERVER
+    for number, name in enumerate(("central1", "central2", "central3", "host1"), 1):
+        site.run(name, f"ip address flush dev eth0; ip address add 2001:db8::{number}/64 dev eth0 nodad")
+    site.run("central1", "ovn-ctl restart_northd --ovn-user=nobody")
+    joins = {}
+    for name in ("central2", "central3"):
+        site.run("central1", f"ovn-ctl invite --central --ovn-user=nobody --db-sb-addr=2001:db8::1 {name}")
+        joins[name] = f"(ovn-ctl join {server} --ovn-user=nobody {site.token}; echo ended: $?) >/run/joined 2>&1 &"
+    for name, join in joins.items():
+        site.run(name, f"set +e; {join}")
+    for name in joins:
+        site.until(name, "grep ended /run/joined")
+        assert "ended: 0" in site.run(name, "cat /run/joined")
+    site.run("central3", "ovn-ctl invite host1")
+    site.run("host1", "ovn-ctl join TOKEN")
+    assert site.run("host1", REMOTE).count("ssl:[2001:db8::") == 3
+    assert site.run("central2", f"{SYNC}; ovn-ctl list-members").count(": present") == 3
 
 
 def test_cluster_that_is_configured_by_options_can_be_converted(site):

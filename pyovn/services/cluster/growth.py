@@ -24,6 +24,7 @@ from tempfile import NamedTemporaryFile
 from pyovn.cli.services import ovn
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings
+from pyovn.packet.address_list import is_loopback
 from pyovn.runtime import pki
 from pyovn.runtime.io.folders import make_folders
 from pyovn.services import central_node, commands, identity, invitation_server, invite, join, keys, service, systemd
@@ -65,6 +66,12 @@ def invite_member(settings: Settings, folders: Folders) -> None:
     options = [f"--cluster-server={server}", *central_node.daemon_options(settings)]
     if settings.is_on("force"):
         options.append("--force")
+    for target, role in Southbound(settings).rows("Connection", "target,role"):
+        if not role:
+            warn(
+                f"Warning: in the cluster, a relay will serve the southbound listener {target}. Clients that insist "
+                "on the leader, such as ovn-ic or another ovn-northd, cannot use it then."
+            )
     invite.open_invitation(settings, folders, name, MEMBER, options)
 
 
@@ -200,6 +207,8 @@ def join_cluster(token: Token, settings: Settings, folders: Folders) -> None:
 
 def _check_new_member(member: Member, settings: Settings, folders: Folders) -> None:
     """Find the reasons why this machine cannot join, before it changes or uses the token."""
+    if is_loopback(member.address):
+        raise ServiceError(f"other machines cannot reach a member at {member.address}; run this on the new machine")
     if not is_own(member.address):
         raise ServiceError(f"--db-sb-addr: {member.address} is not an address of this machine")
     if status.is_connected(Southbound(settings)):

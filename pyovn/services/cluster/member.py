@@ -71,7 +71,7 @@ def write_member(folders: Folders, member: Member) -> None:
 
 
 def need_member(folders: Folders) -> Member:
-    """This machine as a member; `ServiceError` if it is none."""
+    """This machine as a member; `ServiceError` if it is none, or has left."""
     member = read_member(folders)
     if member is None or member.has_left:
         raise ServiceError("this machine is not a member of a cluster that `ovn-ctl invite --central` has built")

@@ -30,10 +30,14 @@ def _names(settings: Settings) -> dict[str, str]:
     return with_prefix(read_records(Southbound(settings)), MEMBER)
 
 
+def _databases(settings: Settings) -> list[Database]:
+    """The local servers that are in their clusters. After an interrupted removal, that is only one."""
+    return [database for name in DATABASES if not status.has_left(database := Database(settings, name))]
+
+
 def _addresses(settings: Settings) -> list[str]:
-    """The addresses that count in either database. They differ only after an interrupted command."""
-    found = {address for name in DATABASES for address in _addresses_of(Database(settings, name))}
-    return sorted(found)
+    """The addresses that count in either database."""
+    return sorted({address for database in _databases(settings) for address in _addresses_of(database)})
 
 
 def _addresses_of(database: Database) -> list[str]:
@@ -65,7 +69,7 @@ def remove_member(settings: Settings, folders: Folders) -> None:
     """Take a member out of both databases' clusters, unless the others would have no majority."""
     wanted = central_node.only_argument(settings, "MEMBER")
     member = need_member(folders)
-    databases = [Database(settings, name) for name in DATABASES]
+    databases = _databases(settings)
     if not service.wait_until(lambda: all(map(status.is_connected, databases)), service.CONNECT_S):
         raise ServiceError(
             "this member has no majority, which a removal needs. Bring other members back, "

@@ -48,8 +48,8 @@ def with_prefix(records: Mapping[str, str], prefix: str) -> dict[str, str]:
     return {key.removeprefix(prefix): value for key, value in records.items() if key.startswith(prefix)}
 
 
-def exchange(southbound: Southbound, authorities: Authorities) -> list[str]:
-    """Give the files and the database each other's records; returns the names that this member has newly revoked."""
+def exchange(southbound: Southbound, authorities: Authorities) -> dict[str, Revocation]:
+    """Give the files and the database each other's records; returns the revocations that are new to this member."""
     records = read_records(southbound)
     clients = NorthboundClients(authorities)
     with authorities.locked():
@@ -63,7 +63,7 @@ def exchange(southbound: Southbound, authorities: Authorities) -> list[str]:
         own |= {ISSUED + each.serial: f"{each.name} {each.begins} {each.ends}" for each in authorities.issued()}
         own |= {CLIENT + label: text for label, text in clients.texts().items()}
     write_records(southbound, {key: value for key, value in own.items() if records.get(key) != value})
-    return [name for name, entry in revocations.items() if entry != before.get(name)]
+    return {name: entry for name, entry in revocations.items() if entry != before.get(name)}
 
 
 def _revocations_in(records: Mapping[str, str]) -> Iterator[tuple[str, Revocation]]:

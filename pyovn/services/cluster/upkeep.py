@@ -16,7 +16,7 @@ from pyovn.cli.services.units import UPKEEP
 from pyovn.core.management import SET_REMOTES
 from pyovn.core.number import whole_number
 from pyovn.ovsdb.client.cluster_status import ClusterStatus
-from pyovn.runtime.certificates import read_certificate
+from pyovn.runtime.certificates import Revocation, read_certificate
 from pyovn.schemas.sb_settings import GlobalIds
 from pyovn.services import commands, renewal, service
 from pyovn.services.authorities import CENTRAL, HOSTS, Authorities
@@ -78,16 +78,27 @@ class Upkeep:
         state = records, [os.stat(file).st_mtime_ns for file in files if os.path.exists(file)]
         if state == self._exchanged:
             return
-        # A host that was connected to this member may have registered again before its revocation arrived.
-        for name in set(shared_records.exchange(self._southbound, authorities)) - authorities.certified_names():
-            log.info("the certificates of %s have been revoked", name)
-            self._southbound.ctl("--if-exists", "chassis-del", name)
+        is_new_member = self._exchanged is None and not os.path.exists(authorities.revocation_file)
+        revocations = shared_records.exchange(self._southbound, authorities)
+        if revocations and not is_new_member:
+            self._complete_removals(revocations)
         # Upstream's server verifies a client only when it connects.
         revoked = self._clients.texts().keys() - self._clients.valid().keys()
         if revoked - self._disconnected:
             service.ask(Database(self._settings, "nb").server, "ovsdb-server/reconnect")
         self._disconnected = revoked
         self._exchanged = state
+
+    def _complete_removals(self, revocations: dict[str, Revocation]) -> None:
+        """Do what `remove-host` on another member could not do here."""
+        with self._authorities.locked():
+            for name, entry in revocations.items():
+                log.info("certificates of %s have been revoked", name)
+                Invitations(self._authorities).cancel(name, made_before=entry.until)
+        # A host that was connected to this member may have registered again before its revocation arrived.
+        removed = revocations.keys() - self._authorities.certified_names()
+        for name in removed & self._southbound.hostnames().keys():
+            self._southbound.ctl("--if-exists", "chassis-del", name)
 
     def _follow_members(self, member: Member, status: ClusterStatus) -> Member:
         others = tuple(address for address in addresses_in(status) if address != member.address)
