@@ -27,8 +27,8 @@ TIMEOUT_S = 10
 USAGE = """\
 usage: pyovn traffic [OPTIONS]
 
-Prints the traffic that this host has counted for each port, gateway port, floating IP, VIP, backend and ACL, with the
-busiest first. A counter begins when its flows are installed. The command changes nothing, and also works with
+Prints the traffic that this host has counted for each port, gateway port, floating IP, VIP, backend, ACL and QoS rule,
+with the busiest first. A counter begins when its flows are installed. The command changes nothing, and also works with
 upstream's daemons.
 """
 SYNTAX = Syntax(

@@ -31,8 +31,8 @@ TRAFFIC = (
     Paragraph("""Connection tracking can join fragments, which then count as one packet."""),
     Heading("LOAD BALANCERS"),
     Paragraph("""A switch's load balancer counts on the client's host, and a router's on the gateway."""),
-    Paragraph("""A repeated SYN counts again, and so does each datagram of a UDP stream that gets no reply. Only
-        upstream's userspace switch counts these once."""),
+    Paragraph("""A repeated SYN counts as a new packet again, and so does each datagram of a UDP stream that gets no
+        reply. Only upstream's userspace switch counts these once."""),
     Paragraph("""A load balancer with `use_stateless_nat` on several gateway ports has no connections, and so no
         counters."""),
     Heading("ACLS"),

@@ -29,18 +29,27 @@ def keys_of(value, path=""):
     return keys
 
 
+def corrections_of(command):
+    return [each for each in CORRECTIONS if command.startswith(each.command) and each.release == old_version()]
+
+
 def promised_status(command, old_status):
-    for correction in CORRECTIONS:
-        if command.startswith(correction.command) and correction.release == old_version():
+    for correction in corrections_of(command):
+        if not correction.lost_key:
             assert old_status == correction.old_status, f"the correction does not describe {command}"
             return correction.new_status
     return old_status
 
 
+def promised_keys(command, old_keys):
+    lost = {correction.lost_key for correction in corrections_of(command)}
+    return {key for key in old_keys if key.rpartition(".")[2] not in lost}
+
+
 def compare(hosts, command):
     """Returns the result of the new release. `pytest -rP` shows what was compared."""
     old, new = (host.run(command) for host in hosts)
-    old_keys = keys_of(documents_in(old.stdout))
+    old_keys = promised_keys(command, keys_of(documents_in(old.stdout)))
     new_keys = keys_of(documents_in(new.stdout))
     print(f"old {old.returncode}, new {new.returncode}, {len(old_keys)} keys: {command}")
 

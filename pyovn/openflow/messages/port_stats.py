@@ -36,6 +36,10 @@ _RFC2819_COUNTERS = Struct(">12x21Q")
 _COUNTER = Struct(">Q")
 
 
+POLICED = "ovs_rx_qos_drops"
+"""The custom counter for the drops of ingress policing. Open vSwitch has it only for DPDK's ports."""
+
+
 class PortStatsRequest(Message, frozen=True):
     """A request for the statistics of one port, or of all ports if `port` is `ports.NONE`."""
 

@@ -12,6 +12,7 @@ from pyovn.openflow import ports
 from pyovn.openflow.action import Group, Meter
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, ANY_GROUP, Message, MeterFlag
+from pyovn.openflow.messages.port_stats import POLICED
 from pyovn.openflow.messages.queues import ALL_QUEUES
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
 from pyovn.vswitch.model.bridge import Bridge
@@ -129,7 +130,14 @@ def _counters(call: Call, port: BridgePort) -> of.PortStats:
         port.device_counters.get("rx_over_err", none),
         port.device_counters.get("rx_crc_err", none),
         port.device_counters.get("collisions", none),
+        custom=_policed(port),
     )
+
+
+def _policed(port: BridgePort) -> tuple[tuple[str, int], ...]:
+    """The custom counter of a port that has ingress policing."""
+    dropped = sum(bucket.packets for policer in port.policers for bucket in policer.drop_buckets)
+    return ((POLICED, dropped),) if port.policers else ()
 
 
 def _port_desc(call: Call, message: of.PortDescRequest) -> Message:

@@ -177,7 +177,7 @@ def _cases():
     }
     for family, (web, db, public, inner_vip, public_vip) in families.items():
         routed = pinged(db, "port port=vm1", "port port=db2")
-        allowed = {"acl_packets name=from-vm1": PINGS, "acl_connections name=from-vm1": 1, "acl_packets name=unused": 0}
+        allowed = {"acl_packets name=from-vm1": PINGS, "acl_new_packets name=from-vm1": 1, "acl_packets name=unused": 0}
         yield f"{family} between VMs", Case("vm1", ping(f"{db}3"), routed | allowed)
 
         for kind, vm, address in (("central", "vm1", f"{public}20"), ("distributed", "db1", f"{public}21")):
@@ -191,18 +191,18 @@ def _cases():
         rejected = {"acl_packets name=no-telnet action=reject": 2}
         yield f"{family} rejected by an ACL", Case("vm1", connect(f"{server}:23", 2), rejected)
 
-        balanced = {f"vip_connections vip={inner_vip}": 4, f"backend_connections vip={inner_vip}": 4}
+        balanced = {f"vip_new_packets vip={inner_vip}": 4, f"backend_new_packets vip={inner_vip}": 4}
         yield f"{family} to a switch's VIP", Case("vm1", connect(inner_vip, 4), balanced)
-        balanced = {f"vip_connections vip={public_vip}": 2, f"backend_connections backend={server}:8080": 2}
+        balanced = {f"vip_new_packets vip={public_vip}": 2, f"backend_new_packets backend={server}:8080": 2}
         yield f"{family} to a router's VIP", Case("outside", connect(public_vip, 2), balanced)
 
     expected = pinged("", "floating_ip address=172.16.0.22", gateway)
     yield "stateless floating IP", Case("outside", ping("172.16.0.22"), expected)
     expected = pinged("", gateway) | {"floating_ip_packets": 0}
     yield "SNAT", Case("vm2", ping("172.16.0.1"), expected)
-    expected = {"acl_connections name=ssh": 2, "acl_packets name=ssh": 2}
+    expected = {"acl_new_packets name=ssh": 2, "acl_packets name=ssh": 2}
     yield "ACL with a conjunctive match", Case("vm1", connect("10.0.1.3:22", 2), expected)
-    expected = {"vip_connections vip=10.0.9.10:80": 3, "backend_connections vip=10.0.9.10:80": 3}
+    expected = {"vip_new_packets vip=10.0.9.10:80": 3, "backend_new_packets vip=10.0.9.10:80": 3}
     yield "VIP with session affinity", Case("vm1", connect("10.0.9.10:80", 3), expected)
 
     for address, length, target in (("10.0.1.99", 32, "10.0.2.3"), ("fd00:1::99", 128, "fd00:2::3")):

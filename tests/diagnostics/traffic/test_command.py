@@ -42,11 +42,11 @@ def test_guide_has_each_metric_and_the_limit():
 
 def test_json_and_table_have_the_busiest_first(net):
     found = json.loads(net.must("node1", "pyovn traffic --json"))
-    assert list(found) == ["ports", "gateway_ports", "floating_ips", "vips", "backends", "acls"]
+    assert list(found) == ["ports", "gateway_ports", "floating_ips", "vips", "backends", "acls", "qos_rules"]
     busiest = found["ports"][0]
     assert busiest["labels"] == {"port": "db1"} and busiest["packets_in"] >= PINGS and busiest["dropped_in"] is None
     numbers = [str(busiest[key]) for key in ("packets_in", "bytes_in", "packets_out", "bytes_out")]
-    assert net.must("node1", "pyovn traffic").splitlines()[1].split() == ["db1", *numbers, "-", "-"]
+    assert net.must("node1", "pyovn traffic").splitlines()[1].split() == ["db1", *numbers, "-", "-", "-"]
 
 
 def test_reading_changes_no_flow(net):

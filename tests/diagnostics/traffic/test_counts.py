@@ -64,11 +64,41 @@ def test_exporter_begins_at_zero_and_has_the_series_of_an_unused_acl(shared):
     assert total(samples, "acl_packets name=unused") == 0
 
 
+def test_stream_without_replies_counts_as_new_packets_and_not_as_connections(cloud):
+    cloud.nbctl("lb-add silent 10.0.9.77 10.0.2.99 -- ls-lb-add web silent")
+    cloud.scrape()
+    samples = cloud.send("vm1", ping("10.0.9.77"))
+    assert total(samples, "vip_new_packets vip=10.0.9.77") == PINGS
+    assert not [each for each in samples if "connections" in each.metric]
+
+
+def test_drops_of_a_qos_rule_and_of_policing_are_the_packets_that_do_not_arrive(cloud):
+    def delivered():
+        with cloud.net.vms["db2"].capture("icmp4.type == 8") as received:
+            samples = cloud.send("vm1", "ping -q -c 20 -i 0.01 -W 0.1 -s 1000 10.0.2.3")
+        assert 0 < len(received) < 20
+        return len(received), samples
+
+    cloud.nbctl("qos-add web from-lport 100 icmp4.type==8 rate=10 burst=40")
+    cloud.scrape()
+    count, samples = delivered()
+    assert total(samples, "qos_packets rate_kbps=10 direction=from-lport") == 20
+    assert total(samples, "qos_dropped_packets rate_kbps=10") == 20 - count
+    assert total(samples, "port_policed_packets") is None
+
+    cloud.nbctl("qos-del web")
+    cloud.net.must("node1", "ovs-vsctl set Interface vm1 ingress_policing_rate=10 ingress_policing_burst=40")
+    cloud.scrape()
+    count, samples = delivered()
+    assert total(samples, "port_policed_packets port=vm1") == 20 - count
+    assert total(samples, "qos_dropped_packets") is None
+
+
 def test_each_backend_has_the_connections_that_it_received(shared):
     before = shared.scrape()
     with shared.net.vms["db1"].capture("tcp.dst == 80") as received:
         after = shared.send("vm1", connect("10.0.9.9:80", 12))
-    first, second = "backend_connections backend=10.0.2.2:80", "backend_connections backend=10.0.2.3:80"
+    first, second = "backend_new_packets backend=10.0.2.2:80", "backend_new_packets backend=10.0.2.3:80"
     assert 0 < len(received) < 12
     assert increases(before, after, (first, second)) == {first: len(received), second: 12 - len(received)}
 
@@ -79,7 +109,7 @@ def test_backends_are_counted_although_their_group_exceeds_a_message(cloud):
     cloud.nbctl(f"lb-add large 10.0.9.77:80 {','.join(backends)} tcp -- ls-lb-add web large")
     cloud.scrape()
     samples = cloud.send("vm1", connect("10.0.9.77:80", 5))
-    assert total(samples, "backend_connections vip=10.0.9.77:80") == 5
+    assert total(samples, "backend_new_packets vip=10.0.9.77:80") == 5
 
 
 def test_long_connection_counts_once(cloud):
@@ -87,8 +117,8 @@ def test_long_connection_counts_once(cloud):
         cloud.net.vms[name].serve(80, reply=b"x" * 20_000)
     assert cloud.net.vms["vm1"].request("10.0.9.9", 80)
     samples = cloud.scrape()
-    assert total(samples, "vip_connections") == total(samples, "backend_connections") == 1
-    assert total(samples, "acl_connections name=from-vm1") == 1 < total(samples, "acl_packets name=from-vm1")
+    assert total(samples, "vip_new_packets") == total(samples, "backend_new_packets") == 1
+    assert total(samples, "acl_new_packets name=from-vm1") == 1 < total(samples, "acl_packets name=from-vm1")
 
 
 def test_port_security_counts_packets_for_a_foreign_address(cloud):
@@ -125,16 +155,16 @@ def test_vips_with_equal_backends_are_counted_apart_but_share_their_backends(clo
     cloud.nbctl("lb-add inner 10.0.9.8:80 10.0.2.2:80,10.0.2.3:80")
     cloud.scrape()
     samples = cloud.send("vm1", f"{connect('10.0.9.8:80', 1)}; {connect('10.0.9.9:80', 2)}")
-    assert [total(samples, f"vip_connections vip=10.0.9.{last}:80") for last in (8, 9)] == [1, 2]
-    assert total(samples, "backend_connections vip=10.0.9.8:80,10.0.9.9:80 shared=true") == 3
-    assert total(samples, "backend_connections") == 3
+    assert [total(samples, f"vip_new_packets vip=10.0.9.{last}:80") for last in (8, 9)] == [1, 2]
+    assert total(samples, "backend_new_packets vip=10.0.9.8:80,10.0.9.9:80 shared=true") == 3
+    assert total(samples, "backend_new_packets") == 3
 
 
 def test_equal_load_balancers_of_two_switches_are_counted_apart(cloud):
     cloud.nbctl("lb-add copy 10.0.9.9:80 10.0.2.2:80,10.0.2.3:80 -- ls-lb-add db copy")
     cloud.net.sh("db1", connect("10.0.9.9:80", 1))
     samples = cloud.send("vm1", connect("10.0.9.9:80", 2))
-    assert [total(samples, f"vip_connections name={name}") for name in ("copy", "inner")] == [1, 2]
+    assert [total(samples, f"vip_new_packets name={name}") for name in ("copy", "inner")] == [1, 2]
 
 
 def test_gateway_router_has_no_counter_for_the_way_out_of_a_stateful_floating_ip(cloud):
@@ -195,8 +225,8 @@ def test_gateway_port_has_a_tenant_only_if_the_routers_interfaces_agree(cloud):
         ("lsp-del db2", "port_packets port=db2"),
         ("lrp-del r1-outside", "gateway_port_packets"),
         ("lr-nat-del r1 dnat_and_snat 172.16.0.20", "floating_ip_packets address=172.16.0.20"),
-        ("lb-del inner 10.0.9.9:80", "vip_connections vip=10.0.9.9:80"),
-        ("--may-exist lb-add inner 10.0.9.9:80 10.0.2.2:80", "backend_connections backend=10.0.2.3:80"),
+        ("lb-del inner 10.0.9.9:80", "vip_new_packets vip=10.0.9.9:80"),
+        ("--may-exist lb-add inner 10.0.9.9:80 10.0.2.2:80", "backend_new_packets backend=10.0.2.3:80"),
         ("acl-del web from-lport 200 'udp.dst == 9'", "acl_packets name=unused"),
     ],
 )
@@ -241,7 +271,7 @@ def test_backend_does_not_get_the_connections_of_the_bucket_whose_counters_it_in
     # Our ovn-controller modifies groups in this way after a restart.
     swapped = group.replace("2.2:77", "FIRST").replace("2.3:77", "2.2:77").replace("FIRST", "2.3:77")
     cloud.net.must("node1", f"ovs-ofctl -O OpenFlow15 mod-group br-int '{swapped}'")
-    query = "backend_connections vip=10.0.9.7:80"
+    query = "backend_new_packets vip=10.0.9.7:80"
     assert total(before, query) == 3 and select(cloud.scrape(), query) == select(before, query)
 
 

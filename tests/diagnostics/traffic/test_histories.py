@@ -45,8 +45,8 @@ class History:
             "floating_ip_packets address=172.16.0.21 direction=out": capture("outside", "ip4.src == 172.16.0.21"),
             "floating_ip_packets address=fd00:e::20 direction=in": capture("outside", "icmp6.type == 129"),
             f"acl_packets acl={self.acl}": capture("vm1", "icmp4 && ip4.dst == 10.0.1.3"),
-            "vip_connections vip=10.0.9.9:80": capture("vm1", "ip4.dst == 10.0.9.9"),
-            "backend_connections vip=10.0.9.9:80": capture("vm1", "ip4.dst == 10.0.9.9"),
+            "vip_new_packets vip=10.0.9.9:80": capture("vm1", "ip4.dst == 10.0.9.9"),
+            "backend_new_packets vip=10.0.9.9:80": capture("vm1", "ip4.dst == 10.0.9.9"),
             "port_packets port=vm1 direction=out": capture("vm1", f"eth.src == {net.vms['vm1'].mac}"),
         }
 

@@ -22,7 +22,8 @@ class Family(NamedTuple):
 
 
 _BOTH_WAYS = {Count.IN: "in", Count.OUT: "out"}
-_CONNECTIONS = {Count.CONNECTIONS: ""}
+_NEW_PACKETS = {Count.NEW_PACKETS: ""}
+_UNTIL_REPLY = "before their connection had a reply."
 
 
 def _packets_and_bytes(prefix: str, what: str) -> list[Family]:
@@ -41,12 +42,17 @@ FAMILIES = {
             "Packets from or for a logical port that its port security has dropped.",
             {Count.DROPPED_IN: "in", Count.DROPPED_OUT: "out"},
         ),
+        Family(
+            "ovn_port_policed_packets_total",
+            "Packets from a logical port that the ingress policing of its interface has dropped.",
+            {Count.POLICED: ""},
+        ),
     ],
     Kind.GATEWAY_PORT: _packets_and_bytes("ovn_gateway_port", "a router's gateway port"),
     Kind.FLOATING_IP: _packets_and_bytes("ovn_floating_ip", "a floating IP"),
-    Kind.VIP: [Family("ovn_vip_connections_total", "New connections to a VIP.", _CONNECTIONS)],
+    Kind.VIP: [Family("ovn_vip_new_packets_total", f"Packets to a VIP {_UNTIL_REPLY}", _NEW_PACKETS)],
     Kind.BACKEND: [
-        Family("ovn_backend_connections_total", "New connections that a VIP gave to a backend.", _CONNECTIONS)
+        Family("ovn_backend_new_packets_total", f"Packets that a VIP gave to a backend {_UNTIL_REPLY}", _NEW_PACKETS)
     ],
     Kind.ACL: [
         Family(
@@ -54,7 +60,15 @@ FAMILIES = {
             "Packets that an ACL has decided, without the replies in tracked connections.",
             {Count.PACKETS: ""},
         ),
-        Family("ovn_acl_connections_total", "Packets that an ACL has allowed to open a connection.", _CONNECTIONS),
+        Family("ovn_acl_new_packets_total", f"Packets that an ACL has allowed {_UNTIL_REPLY}", _NEW_PACKETS),
+    ],
+    Kind.QOS_RULE: [
+        Family("ovn_qos_packets_total", "Packets that have matched a QoS rule with a rate limit.", {Count.PACKETS: ""}),
+        Family(
+            "ovn_qos_dropped_packets_total",
+            "Packets that the rate limit of a QoS rule has dropped.",
+            {Count.DROPPED: ""},
+        ),
     ],
 }
 

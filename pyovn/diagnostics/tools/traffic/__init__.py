@@ -6,7 +6,8 @@ and adds up their counters. It only reads.
 
 - `series.py` has the types. Read it first.
 - `rows.py` lists the rows that are needed, and indexes them.
-- `ports.py`, `floating_ips.py`, `balancers.py` and `acls.py` each say which flows count for a row, and give its labels.
+- `ports.py`, `floating_ips.py`, `balancers.py`, `acls.py` and `rate_limits.py` each say which flows count for a row,
+  and give its labels.
 - `attribution.py` combines those, and `table.py` prints the result.
 - `reading.py` asks the switch for those flows.
 - `ledger.py` turns successive readings into totals that never fall, and `meter.py` joins the parts.

@@ -91,7 +91,7 @@ class Acls:
             subject = subject_of(Kind.ACL, (Acl(ident, rule.action) for ident in idents))
             series = [Series(subject, Count.PACKETS)]
             if _opens_connections(row):
-                series.append(Series(subject, Count.CONNECTIONS))
+                series.append(Series(subject, Count.NEW_PACKETS))
             yield row, tuple(series)
 
     def _idents_of(self, rule: _Rule, switch: str) -> list[str]:

@@ -8,8 +8,9 @@ from pyovn.diagnostics.tools.traffic.acls import Acls
 from pyovn.diagnostics.tools.traffic.balancers import Balancers
 from pyovn.diagnostics.tools.traffic.floating_ips import FloatingIps
 from pyovn.diagnostics.tools.traffic.ports import Ports
+from pyovn.diagnostics.tools.traffic.rate_limits import RateLimits
 from pyovn.diagnostics.tools.traffic.rows import Rows, Tables, cookie_of
-from pyovn.diagnostics.tools.traffic.series import Acl, FloatingIp, Kind, Labels, Owner, Series, Subject, Vip
+from pyovn.diagnostics.tools.traffic.series import Acl, FloatingIp, Kind, Labels, Owner, QosRule, Series, Subject, Vip
 
 
 class FlowOrigin(NamedTuple):
@@ -29,6 +30,7 @@ class Attribution:
         self._balancers = Balancers(self._rows)
         self.most_backends = self._balancers.most_backends
         self._acls = Acls(self._rows)
+        self._rate_limits = RateLimits(self._rows)
         self._counted: dict[int, dict[FlowOrigin, tuple[Series, ...]]] = {}
         self._labels: dict[Subject, Labels | None] = {}
 
@@ -37,7 +39,7 @@ class Attribution:
         if datapath_key not in self._counted:
             counted = self._counted[datapath_key] = {}
             datapath = self._rows.datapath_by_key.get(datapath_key, "")
-            for source in (self._floating_ips, self._balancers, self._acls):
+            for source in (self._floating_ips, self._balancers, self._acls, self._rate_limits):
                 for row, series in source.counted_on(datapath):
                     counted[FlowOrigin(cookie_of(row), row.priority)] = series
         return self._counted[datapath_key]
@@ -58,6 +60,8 @@ class Attribution:
                 return self._balancers.labels(owner)
             case Acl():
                 return self._acls.labels(owner)
+            case QosRule():
+                return self._rate_limits.labels(owner)
         return self.ports.port_labels(owner) if kind is Kind.PORT else self.ports.gateway_labels(owner)
 
 

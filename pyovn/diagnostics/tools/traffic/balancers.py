@@ -1,7 +1,8 @@
-"""The logical flows that count the new connections of VIPs.
+"""The logical flows that count the new packets of VIPs.
 
-Only the first packet of a connection reaches the flow that chooses a backend, because conntrack has already translated
-the later ones. That flow's OpenFlow group has a counter for each backend. VIPs with equal backends share a group.
+The packets of a connection reach the flow that chooses a backend until its first reply, and conntrack translates the
+later ones before that flow. No flow tells the first packet from a repeated one, so connections cannot be counted. The
+flow's OpenFlow group has a counter for each backend. VIPs with equal backends share a group.
 
 A flow is attributed by its VIP and its datapath, because equal load balancers share a logical flow and its hint.
 """
@@ -75,7 +76,7 @@ class Balancers:
                 if service.row.ls_datapath_group in groups or service.row.lr_datapath_group in groups
             ]
             if owners:
-                yield row, (Series(subject_of(Kind.VIP, owners), Count.CONNECTIONS),)
+                yield row, (Series(subject_of(Kind.VIP, owners), Count.NEW_PACKETS),)
 
     def _services_of(self, row: sb.LogicalFlow) -> list[_Service]:
         """The VIPs of all load balancers that would have this flow."""

@@ -20,7 +20,7 @@ from collections.abc import Hashable
 from dataclasses import dataclass
 from math import inf
 
-from pyovn.diagnostics.tools.traffic.reading import FlowKey, Reading, Sample
+from pyovn.diagnostics.tools.traffic.reading import DropKey, FlowKey, Reading, Sample
 from pyovn.diagnostics.tools.traffic.series import Amount, Count, Subject
 
 MEMORY_S = 600.0
@@ -62,7 +62,8 @@ class Ledger:
 
     def add(self, reading: Reading) -> None:
         if self._has_all_flows_new(reading):
-            self._known.clear()
+            # A port outlasts the flows. Its own age shows whether it is new.
+            self._known = {key: known for key, known in self._known.items() if isinstance(key, DropKey)}
         for sample in reading.samples:
             self._add_sample(sample, reading)
         if self._horizon == inf:
@@ -75,7 +76,8 @@ class Ledger:
 
         A reading includes the default flows of some tables, which nothing else replaces.
         """
-        oldest_s = max((sample.age_s for sample in reading.samples), default=inf)
+        ages = (sample.age_s for sample in reading.samples if not isinstance(sample.key, DropKey))
+        oldest_s = max(ages, default=inf)
         return reading.began - oldest_s > self._last_ended
 
     def _add_sample(self, sample: Sample, reading: Reading) -> None:

@@ -8,15 +8,15 @@ which every switch has an index. That needs no table numbers, which change with 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 
 from pyovn.diagnostics.model.network.errors import CannotCheck
 from pyovn.diagnostics.tools.traffic.attribution import Attribution, FlowOrigin
 from pyovn.diagnostics.tools.traffic.ports import METADATA
-from pyovn.diagnostics.tools.traffic.series import Amount, Count, Kind, Series, Vip, subject_of
+from pyovn.diagnostics.tools.traffic.series import Amount, Count, Kind, Series, Subject, Vip, subject_of
 from pyovn.logical.tables import Table
-from pyovn.openflow.action import Actions, Ct, Group, Nat
+from pyovn.openflow.action import Actions, Ct, Group, Meter, Nat
 from pyovn.openflow.large_groups import MANUFACTURER, MAX_COUNTED_BUCKETS, joined, safe_description_requests
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import (
@@ -28,8 +28,14 @@ from pyovn.openflow.message import (
     GroupStats,
     GroupStatsRequest,
     Message,
+    MeterStats,
+    MeterStatsRequest,
+    PortStats,
+    PortStatsRequest,
 )
+from pyovn.openflow.messages.port_stats import POLICED
 from pyovn.openflow.wire.layout import ONES64
+from pyovn.packet import slot
 from pyovn.packet.address_list import canonical_ip, join_port
 
 _MULTICAST_BIT = 1 << 40
@@ -62,10 +68,17 @@ class BucketKey(NamedTuple):
     position: int
 
 
-class Sample(NamedTuple):
-    """The counters of one flow, or of one bucket of a group."""
+class DropKey(NamedTuple):
+    """The number of a meter, or of a port with ingress policing."""
 
-    key: FlowKey | BucketKey
+    events: Count
+    number: int
+
+
+class Sample(NamedTuple):
+    """The counters of one flow or bucket of a group, or the drops of a meter or policer."""
+
+    key: FlowKey | BucketKey | DropKey
     age_s: float
     amount: Amount
     series: tuple[Series, ...]
@@ -92,6 +105,7 @@ def read(switch: Switch, attribution: Attribution, clock: Callable[[], float]) -
     samples = [_sample(flow, ports.of_input(flow)) for flow in inputs]
     if any(sample.series for sample in samples) and not any(map(ports.is_output, outputs)):
         raise CannotCheck("ovn-controller uses other OpenFlow tables than the releases from 24.03 to 26.03")
+    samples += _policers(switch, samples)
     samples += [_sample(flow, ports.of_output(flow)) for flow in outputs]
     samples += [_sample(flow, ports.of_admission(flow)) for flow in admissions]
     samples += [_sample(flow, ports.of_port_security(flow)) for flows in checks for flow in flows]
@@ -101,6 +115,7 @@ def read(switch: Switch, attribution: Attribution, clock: Callable[[], float]) -
         wanted.update(origin.cookie for origin in attribution.counted_on(datapath_key))
     replies = switch.ask([FlowStatsRequest(cookie=cookie, cookie_mask=ONES64) for cookie in sorted(wanted)])
     vips_by_group: dict[int, set[Vip]] = defaultdict(set)
+    rules_by_meter: dict[int, Subject] = {}
     seen = {sample.key for sample in samples}
     for reply in replies:
         for flow in _flows_in(reply):
@@ -112,7 +127,12 @@ def read(switch: Switch, attribution: Attribution, clock: Callable[[], float]) -
                 samples.append(sample)
             for group in _groups_in(flow.actions):
                 vips_by_group[group].update(_vips_of(sample))
+            for action in flow.actions:
+                if isinstance(action, Meter) and sample.series and sample.series[0].subject.kind is Kind.QOS_RULE:
+                    rules_by_meter[action.meter_id] = sample.series[0].subject
 
+    if rules_by_meter:
+        samples += _meters(switch, rules_by_meter)
     if vips_by_group:
         statistics, descriptions = _read_groups(switch, attribution.most_backends)
         samples += _buckets(statistics, descriptions, vips_by_group, clock() - began)
@@ -123,13 +143,42 @@ def _flows_in(parts: Iterable[Any]) -> list[FlowStats]:
     return [flow for part in parts for flow in part.flows]
 
 
-def _age_of(stats: FlowStats | GroupStats) -> float:
+def _age_of(stats: FlowStats | GroupStats | MeterStats | PortStats) -> float:
     return stats.duration_s + stats.duration_ns / 1e9
 
 
 def _sample(flow: FlowStats, series: tuple[Series, ...]) -> Sample:
     key = FlowKey(flow.table, flow.priority, flow.match)
     return Sample(key, _age_of(flow), Amount(flow.packets, flow.bytes), series)
+
+
+def _policers(switch: Switch, inputs: Iterable[Sample]) -> list[Sample]:
+    """The drops of the interfaces that have ingress policing, if the switch counts them.
+
+    Each belongs to the logical port of the flow that takes the interface's untagged frames.
+    """
+    port_by_number: dict[int, Subject] = {}
+    for sample in inputs:
+        if sample.series and isinstance(sample.key, FlowKey) and not sample.key.match.at(slot.VLAN_TCI):
+            port_by_number[sample.key.match.at(slot.IN_PORT)] = sample.series[0].subject
+    (parts,) = switch.ask([PortStatsRequest()])
+    samples = []
+    for port in (port for part in parts for port in part.ports):
+        dropped = dict(port.custom).get(POLICED)
+        if dropped is not None and port.port in port_by_number:
+            series = Series(port_by_number[port.port], Count.POLICED)
+            samples.append(Sample(DropKey(Count.POLICED, port.port), _age_of(port), Amount(dropped), (series,)))
+    return samples
+
+
+def _meters(switch: Switch, rules_by_meter: Mapping[int, Subject]) -> Iterator[Sample]:
+    """The drops of the meters of QoS rules."""
+    (parts,) = switch.ask([MeterStatsRequest()])
+    for meter in (meter for part in parts for meter in part.meters):
+        if rule := rules_by_meter.get(meter.meter_id):
+            dropped = Amount(sum(packets for packets, _ in meter.bands))
+            series = Series(rule, Count.DROPPED)
+            yield Sample(DropKey(Count.DROPPED, meter.meter_id), _age_of(meter), dropped, (series,))
 
 
 def _groups_in(actions: Actions) -> list[int]:
@@ -172,7 +221,7 @@ def _buckets(
                 yield sample
             elif vips:
                 subject = subject_of(Kind.BACKEND, (vip._replace(backend=backend) for vip in vips))
-                yield sample._replace(series=(Series(subject, Count.CONNECTIONS),))
+                yield sample._replace(series=(Series(subject, Count.NEW_PACKETS),))
 
 
 def _backend_of(actions: Actions) -> str:

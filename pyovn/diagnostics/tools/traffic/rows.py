@@ -19,7 +19,9 @@ T = TypeVar("T", bound=Table)
 ACL_STAGES = ("ls_in_acl_eval", "ls_in_acl_after_lb_eval", "ls_out_acl_eval")
 UNSNAT, DNAT, UNDNAT, SNAT = "lr_in_unsnat", "lr_in_dnat", "lr_out_undnat", "lr_out_snat"
 BALANCER_STAGES = ("ls_in_lb", DNAT)
-_STAGES = (*ACL_STAGES, UNSNAT, UNDNAT, SNAT, *BALANCER_STAGES)
+QOS_STAGES = ("ls_in_qos", "ls_out_qos", "ls_in_qos_meter", "ls_out_qos_meter")
+"""Older releases of OVN have the last two."""
+_STAGES = (*ACL_STAGES, UNSNAT, UNDNAT, SNAT, *BALANCER_STAGES, *QOS_STAGES)
 
 
 def _columns(names: str) -> tuple[str, ...]:

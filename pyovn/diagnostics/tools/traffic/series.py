@@ -16,6 +16,7 @@ class Kind(StrEnum):
     VIP = "vip"
     BACKEND = "backend"
     ACL = "acl"
+    QOS_RULE = "qos_rule"
 
 
 class Count(StrEnum):
@@ -26,7 +27,11 @@ class Count(StrEnum):
     DROPPED_IN = "dropped_in"
     DROPPED_OUT = "dropped_out"
     PACKETS = "packets"
-    CONNECTIONS = "connections"
+    NEW_PACKETS = "new_packets"
+    """The packets that conntrack calls new: those of a connection until its first reply."""
+    DROPPED = "dropped"
+    POLICED = "policed"
+    """The packets from a port that the ingress policing of its interface has dropped."""
 
 
 class Port(NamedTuple):
@@ -52,7 +57,12 @@ class Acl(NamedTuple):
     action: str
 
 
-Owner = Port | FloatingIp | Vip | Acl
+class QosRule(NamedTuple):
+    ident: str
+    """The first eight digits of the rule's UUID."""
+
+
+Owner = Port | FloatingIp | Vip | Acl | QosRule
 """The identity of a row, or of a part of one. It is the same on all hosts, and outlasts the row's flows."""
 
 

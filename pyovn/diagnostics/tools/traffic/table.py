@@ -41,22 +41,33 @@ _BOTH_WAYS = (
     Column("packets_out", Count.OUT),
     Column("bytes_out", Count.OUT, is_of_bytes=True),
 )
-_DROPS = (Column("dropped_in", Count.DROPPED_IN), Column("dropped_out", Count.DROPPED_OUT))
-_CONNECTIONS = Column("connections", Count.CONNECTIONS)
+_DROPS = (
+    Column("dropped_in", Count.DROPPED_IN),
+    Column("dropped_out", Count.DROPPED_OUT),
+    Column("policed", Count.POLICED),
+)
+_NEW_PACKETS = Column("new_packets", Count.NEW_PACKETS)
 SECTIONS = {
     Kind.PORT: Section("ports", "PORT", "port", (*_BOTH_WAYS, *_DROPS), ("name", "tenant")),
     Kind.GATEWAY_PORT: Section(
         "gateway_ports", "GATEWAY PORT", "port", _BOTH_WAYS, ("router", "router_name", "tenant")
     ),
     Kind.FLOATING_IP: Section("floating_ips", "FLOATING IP", "address", _BOTH_WAYS, ("logical_ip", "name", "tenant")),
-    Kind.VIP: Section("vips", "VIP", "vip", (_CONNECTIONS,), ("protocol", "name")),
-    Kind.BACKEND: Section("backends", "BACKEND", "backend", (_CONNECTIONS,), ("vip", "protocol", "name")),
+    Kind.VIP: Section("vips", "VIP", "vip", (_NEW_PACKETS,), ("protocol", "name")),
+    Kind.BACKEND: Section("backends", "BACKEND", "backend", (_NEW_PACKETS,), ("vip", "protocol", "name")),
     Kind.ACL: Section(
         "acls",
         "ACL",
         "acl",
-        (Column("packets", Count.PACKETS), _CONNECTIONS),
+        (Column("packets", Count.PACKETS), _NEW_PACKETS),
         ("action", "name", "owner", "direction", "priority", "match"),
+    ),
+    Kind.QOS_RULE: Section(
+        "qos_rules",
+        "QOS RULE",
+        "qos",
+        (Column("packets", Count.PACKETS), Column("dropped", Count.DROPPED)),
+        ("rate_kbps", "direction", "priority", "match"),
     ),
 }
 
