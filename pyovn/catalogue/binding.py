@@ -256,8 +256,8 @@ def _interface_names_port(port: Port, facts: Facts) -> Fault | None:
     unnamed = facts.unnamed_interface(port)
     if unnamed is None:
         return None
-    present = unnamed.iface_id or "no iface-id"
-    predicate = f"{_unclaimed(port)}; {_needed_ids(port)}, and interface {unnamed.device} has {present}"
+    present = f"the iface-id {unnamed.iface_id}" if unnamed.iface_id else "no iface-id"
+    predicate = f"{_unclaimed(port)}; {_needed_ids(port)}, but interface {unnamed.device} has {present}"
     return port.fault(Kind.MISSING_INTERFACE, predicate, "name", interface_fix(unnamed.device, _interface_ids(port)))
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from enum import Enum, IntEnum
-from typing import Any
+from typing import Any, Literal
 
 from pyovn.catalogue.fix import Fix, chained, line_of
 from pyovn.catalogue.kinds import Kind
@@ -54,6 +54,17 @@ class Row(Value, frozen=True):
     """The row's UUID, if it is known."""
 
 
+class Stop(Value, frozen=True):
+    """The place at which traffic stops."""
+
+    direction: Literal["request", "reply"]
+    """The packet that gets no further."""
+    hop: int | None
+    """The last hop that it reaches, as an index into `way` followed by `back`. None if the path does not show it."""
+    is_after_handshake: bool = False
+    """Whether the first packet of each direction passes, and only the later ones stop."""
+
+
 class Fault(Value, frozen=True):
     """Something that is wrong, or a reason why the fate of some packets is not known."""
 
@@ -66,6 +77,8 @@ class Fault(Value, frozen=True):
     """The packets concerned, as `Box`es of `diagnostics/engine/reach/space.py`. Empty means all those that were
     asked about.
     """
+    stop: Stop | None = None
+    """The place at which it stops the traffic of a question. None if it only explains why the trace ends early."""
     missing: str = ""
     """The fact about the outside that would decide their fate."""
     kind: Kind | None = None

@@ -275,7 +275,8 @@ def _without_guesses(words: Sequence[str], details: Details) -> tuple[tuple[str,
     return tuple(blanked), details._replace(advice=advice)
 
 
-def _comments(fix: Fix) -> Iterator[str]:
+def comments_of(fix: Fix) -> Iterator[str]:
+    """The host of a fix, the values of its blanks, and its advice."""
     if fix.details.host and not fix.details.is_host_implied:
         yield f"on {fix.details.host}"
     choices = {str(part): part.choices for part in _marked_parts([fix]) if isinstance(part, Blank) and part.choices}
@@ -303,9 +304,14 @@ def line_of(fix: Fix) -> str:
 
     The caller prints its guesses too. `labelled` has them in the same line.
     """
-    commands = " && ".join(" ".join(map(_for_shell, step.words)) + step.details.shell for step in fix.steps)
-    comment = printable("; ".join(_comments(fix)))
+    commands = commands_of(fix)
+    comment = printable("; ".join(comments_of(fix)))
     return f"{commands}  # {comment}".lstrip() if comment else commands
+
+
+def commands_of(fix: Fix) -> str:
+    """A fix for the shell, without its comment."""
+    return " && ".join(" ".join(map(_for_shell, step.words)) + step.details.shell for step in fix.steps)
 
 
 def parse_line(line: str) -> Fix:

@@ -66,7 +66,7 @@ def as_machines(titles: str, hosts: Iterable[Host]) -> str:
     claimants = sorted(host.name for host in hosts if host.title != host.name and host.title in named)
     if not claimants:
         return titles
-    return Guess(titles, "HOST", f"it is the hostname that chassis {some_of(claimants)} states for itself")
+    return Guess(titles, "HOST", f"a host can claim any hostname, so check that its system-id is {some_of(claimants)}")
 
 
 def runs_controller(chassis: Host | sb.Chassis) -> bool:
@@ -137,20 +137,22 @@ def unmapped(
     if "" in localnets:
         localnets = {"": localnets[""]}
     if len(localnets) > 1 and (similar := [name for name in sorted(localnets) if similar_network(name, unused)]):
-        return _misspelled_mapping(host, similar[0], localnets[similar[0]], unused)
+        return _misspelled_mapping(host, similar[0], unused, hosts)
     if len(localnets) > 1:
-        sentence = f"{host.title} maps no bridge to any of the physical networks {some_of(sorted(localnets))}"
+        sentence = f"{host.title} has no bridge mapping for any of the physical networks {some_of(sorted(localnets))}"
         sentence += f"; it maps {some_of(unused)}, for which no switch has a localnet port" if unused else ""
         fix = mapping_fix(
             host.machine, mapped | {Blank("NETWORK"): Blank("BRIDGE")}, "with the one that this host is attached to"
         )
         return fault_of(Kind.BRIDGE_MAPPING, sentence, column, fix)
     ((network, port),) = localnets.items()
-    sentence = f"{host.title} maps no bridge to the physical network {network or '(none is named)'} of {port}"
+    sentence = f"{host.title} has no bridge mapping for the physical network {network}, which {port} needs"
+    if not network:
+        sentence = f"{host.title} cannot connect the localnet port {port}, which has no options:network_name"
     usual = next((other.mappings[network] for other in hosts if network in other.mappings), "")
     close = similar_network(network, mapped)
     if not usual and mapped:
-        sentence += f", only to {some_of(sorted(mapped))}"
+        sentence += f"; it maps only {some_of(sorted(mapped))}"
     if not usual and (stated in mapped or close or not network):
         # No host knows that network, so the port's `network_name` is probably wrong.
         if stated in usable:
@@ -163,7 +165,7 @@ def unmapped(
             Kind.BRIDGE_MAPPING, sentence, Row("Logical_Switch_Port", port, "options"), network_fix(port, meant)
         )
     if similar_network(network, unused):
-        return _misspelled_mapping(host, network, port, unused)
+        return _misspelled_mapping(host, network, unused, hosts)
     # A bridge that is already mapped would join two physical networks.
     bridge = Guess(usual, "BRIDGE", "other hosts use it") if usual and usual not in mapped.values() else Blank("BRIDGE")
     advice = "" if usual or not mapped else f"or correct options:network_name of {port}"
@@ -184,13 +186,16 @@ def _networks_for_another_segment(host: Host, segments: Collection[str], hosts: 
     return networks
 
 
-def _misspelled_mapping(host: Host, network: str, port: str, unused: Sequence[str]) -> Fault:
+def _misspelled_mapping(host: Host, network: str, unused: Sequence[str], hosts: Sequence[Host]) -> Fault:
+    """The bridge is a guess, unless all other hosts that map the network have a bridge of the same name for it."""
     misspelled = similar_network(network, unused)
-    bridge = Guess(host.mappings[misspelled], "BRIDGE", f"it is mapped to {misspelled}")
+    bridge = host.mappings[misspelled]
+    if {other.mappings[network] for other in hosts if network in other.mappings} != {bridge}:
+        bridge = Guess(bridge, "BRIDGE", f"it is mapped to {misspelled}")
     renamed = {name: own for name, own in host.mappings.items() if name != misspelled} | {network: bridge}
     sentence = (
-        f"{host.title} maps no bridge to the physical network {network} of {port}, but one to {misspelled}, "
-        "which no port names"
+        f"{host.title} has no bridge mapping for the physical network {network}; "
+        f"its mapping for {misspelled} looks like a typo"
     )
     return fault_of(Kind.BRIDGE_MAPPING, sentence, host.column("other_config"), mapping_fix(host.machine, renamed))
 

@@ -13,7 +13,7 @@ class Kind(Enum):
     ADDRESS_FAMILY = "One host has only IPv4 tunnel endpoints, and another only IPv6 ones."
     LOOPBACK_ENDPOINT = "A tunnel endpoint is a loopback address, and another host's is not."
     TUNNEL_KEY = "The tunnel key of a switch, router or port is too large for VXLAN."
-    BRIDGE_MAPPING = "A host maps no bridge to a physical network that it needs."
+    BRIDGE_MAPPING = "A host has no bridge mapping for a physical network that it needs."
     MISSING_BRIDGE = "A bridge mapping names a bridge that does not exist."
     YIELDING_GATEWAY = "A gateway is drained or has lost an uplink. It has yielded its ports to a standby, or cannot."
     MISSING_LOCALNET = "The switch by which a gateway's traffic should leave has no localnet port."

@@ -55,6 +55,8 @@ def unclaimed(
             fix = fix.but(advice=f"only if the name is wrong; otherwise run {START_CONTROLLER} there")
             if not guesses_of([fix]) and not blanks_of([fix]):
                 fix = fix.but(guess="it is a guess that the name is wrong")
+    if not wanted:
+        return fault_of(kind, f"{subject.removesuffix(' host')} no chassis; {known}", column, fix)
     return fault_of(kind, f"{subject} {some_of(wanted)}, {reason}", column, fix)
 
 
@@ -142,7 +144,8 @@ def changed_hostname(wanted: str, hosts: Sequence[Host], requests: Mapping[str, 
         # The fix would disconnect the ports that use the present name.
         return None
     sentence = (
-        f"host {wanted} now calls itself {host.hostname}, which disconnects {counted(requests.get(wanted, 0), 'port')}"
+        f"the hostname of {wanted} has changed to {host.hostname}, "
+        f"which disconnects {counted(requests.get(wanted, 0), 'port')} with the old name in requested-chassis"
     )
     return fault_of(
         Kind.CHANGED_HOSTNAME, sentence, host.column("hostname"), setting_fix(host.machine, HostIds.hostname, wanted)

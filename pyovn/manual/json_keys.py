@@ -9,7 +9,7 @@ from inspect import getdoc
 from types import NoneType, UnionType
 from typing import get_args, get_origin, get_type_hints
 
-from pyovn.catalogue.fault import Row
+from pyovn.catalogue.fault import Row, Stop
 from pyovn.catalogue.fix import Fix
 from pyovn.cli.answers.preview import PreviewSummary
 from pyovn.cli.answers.text import is_in_json
@@ -38,7 +38,8 @@ _OUTPUTS: dict[str, tuple[type, ...]] = {
 }
 """The classes that give each output its keys."""
 _NESTED: dict[type, str] = {
-    Hop: "hop", Row: "row", TrafficLine: "traffic line", CheckResult: "result", TrafficChange: "traffic change",
+    Hop: "hop", Stop: "stop", Row: "row", TrafficLine: "traffic line", CheckResult: "result",
+    TrafficChange: "traffic change",
     FlowChange: "flow change", NewProblem: "new problem", Dependency: "dependency", ProblemEntry: "problem",
     History: "history", Transaction: "transaction", ProbeResult: "probe", Suggestion: "suggestion",
     Step: "step", Concern: "concern",

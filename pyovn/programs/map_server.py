@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from types import ModuleType
 
 from pyovn.cli.answers.apply_fixes import apply_fixes
-from pyovn.cli.answers.readable import readable_answer
-from pyovn.cli.answers.text import answer_sections
+from pyovn.cli.answers.readable import readable_answer, readable_table
+from pyovn.cli.answers.text import answer_sections, table_lines
 from pyovn.cli.client import CommandError, Target, advice_for
 from pyovn.cli.copies import ReadOnlyClient, without_flows
 from pyovn.cli.options import options_of
@@ -20,16 +20,20 @@ from pyovn.command_io.ctl_client import time_of_day
 from pyovn.command_io.database_copy import only
 from pyovn.commands.call import ERRORS, Call, reason_of
 from pyovn.commands.databases import NORTHBOUND
+from pyovn.commands.why.replies import table_for
 from pyovn.core.paths import default_ovs_db, is_file, ovs_paths
 from pyovn.core.remote import RemoteError, format_address
 from pyovn.core.tls_settings import settings_from
 from pyovn.core.value import replace
 from pyovn.daemons.link import Link, Service, listen_on, remotes_of
-from pyovn.diagnostics.engine.explain.answer import answer
+from pyovn.diagnostics.engine.explain.answer import traffic_of
+from pyovn.diagnostics.engine.explain.from_words import answer_to
+from pyovn.diagnostics.engine.explain.listing import TrafficTable
 from pyovn.diagnostics.engine.explain.result import Answer
 from pyovn.diagnostics.model.database.fetch import Fetch, fetch_in
 from pyovn.diagnostics.model.database.scratch import copy_of, rows_of, scratch
 from pyovn.diagnostics.model.database.sessions import Sessions
+from pyovn.diagnostics.model.endpoints.groups import find_group
 from pyovn.diagnostics.model.network.errors import Unclear
 from pyovn.diagnostics.model.network.liveness import sessions
 from pyovn.diagnostics.model.network.provenance import Provenance
@@ -39,7 +43,7 @@ from pyovn.diagnostics.tools.across_zones.answer import answer_across
 from pyovn.diagnostics.tools.across_zones.network import ZoneNetwork
 from pyovn.diagnostics.tools.map.metrics import metrics
 from pyovn.diagnostics.tools.map.site import Site, Then
-from pyovn.diagnostics.tools.map.view import View, refusal
+from pyovn.diagnostics.tools.map.view import View, refusal, table_answer
 from pyovn.diagnostics.tools.policy.preview import Preview
 from pyovn.diagnostics.tools.repair.search import repaired_in
 from pyovn.northd.problems.finder import SB_TABLES
@@ -58,6 +62,34 @@ QUIET_S = 2.0
 """How long to wait for the databases before saying so."""
 MAX_QUESTIONS = 16
 """The maximum number of `pyovn why` questions that may be queued."""
+
+
+class WrongField(Exception):
+    """A question that cannot be answered because of one field of the form."""
+
+    def __init__(self, field: str, error: Unclear) -> None:
+        super().__init__(str(error))
+        self.field = field
+
+
+@contextmanager
+def _naming_field(network: ReadNetwork, words: Sequence[str]) -> Iterator[None]:
+    """Turn the refusal of a question into `WrongField`, if one of its fields alone gives the same refusal."""
+    try:
+        yield
+    except Unclear as error:
+        readers: dict[str, Callable[[], object]] = {
+            "traffic": partial(traffic_of, words[2:]),
+            "from": partial(find_group, network, words[0]),
+            "to": partial(find_group, network, words[1]),
+        }
+        for field, read in readers.items():
+            try:
+                read()
+            except Unclear as of_field:
+                if of_field.args == error.args:
+                    raise WrongField(field, error) from None
+        raise
 
 
 class Questions:
@@ -84,7 +116,7 @@ class Questions:
         self._waiting += 1
         # Give the worker thread a copy of the rows, because the event loop keeps changing the replica.
         rows = rows_of(nb, self._view.northbound)
-        self._threads.submit(self._work, [source, destination, traffic], rows, then, tests_fix)
+        self._threads.submit(self._work, [source, destination, *traffic.split()], rows, then, tests_fix)
         return True
 
     def ask_briefly(self, source: str, destination: str, traffic: str, then: Then) -> bool:
@@ -94,7 +126,12 @@ class Questions:
     def _work(self, words: Sequence[str], rows: list[Change], then: Then, tests_fix: bool) -> None:
         try:
             result = self._answer(words, rows, tests_fix=tests_fix)
-            answer = self._view.answer(result, answer_sections(result))
+            if isinstance(result, Answer):
+                answer = self._view.answer(result, answer_sections(result))
+            else:
+                answer = table_answer(result.verdict, list(table_lines(result, everything=True, packets=False)))
+        except WrongField as error:
+            answer = refusal(str(error), error.field)
         except ERRORS as error:
             answer = refusal(reason_of(error))
         except Exception as error:
@@ -103,7 +140,7 @@ class Questions:
         finally:
             self._loop.post(partial(self._finish, then, answer))
 
-    def _answer(self, words: Sequence[str], rows: list[Change], *, tests_fix: bool) -> Answer:
+    def _answer(self, words: Sequence[str], rows: list[Change], *, tests_fix: bool) -> Answer | TrafficTable:
         """Answer as `pyovn why` does.
 
         It opens its own connections to the servers, because the map's replicas have no logical flows.
@@ -116,10 +153,15 @@ class Questions:
                 client = clients.enter_context(closing(connect(target))) if target else None
                 fetches.append(fetch_through(client, module.SCHEMA, time_of_day) if client else fetch_in(store))
             northbound, southbound = fetches if has_hosts else self._compiled(rows).fetches
-            result = answer(northbound, southbound, *words, on_hosts=has_hosts, provenance=self._provenance)
+            network = ReadNetwork(northbound, southbound, provenance=self._provenance)
+            options = [] if has_hosts else ["no-hosts"]
+            with _naming_field(network, words):
+                result = answer_to(network, words, options, ())
+                if result is None:
+                    return readable_table(network, table_for(network, words, options))
             if not result.needs_copy or not tests_fix:
-                return readable_answer(ReadNetwork(northbound, southbound), result)
-            server = sessions(ReadNetwork(northbound, southbound)) if has_hosts else Sessions()
+                return readable_answer(network, result)
+            server = sessions(network) if has_hosts else Sessions()
             # `client` and `store` are those of the southbound database, which has the hosts' state.
             hosts = (
                 without_flows(client or ReadOnlyClient(copy_of(sb, store).database, sb.SCHEMA), sb) if has_hosts else []
@@ -127,7 +169,6 @@ class Questions:
         # Drop the cached copy, because testing a fix changes it.
         copy = Preview(scratch(nb, rows), scratch(sb, hosts)) if has_hosts else self._compiled(rows)
         self._latest = None
-        options = [] if has_hosts else ["no-hosts"]
         result = repaired_in(
             result, copy, words, options, (), apply=apply_fixes, server=server, progress=lambda text: None
         )
@@ -151,15 +192,16 @@ class ZoneQuestions(Questions):
         self._network = network
         self._boxes = boxes
 
-    def _answer(self, words: Sequence[str], rows: list[Change], *, tests_fix: bool) -> Answer:
+    def _answer(self, words: Sequence[str], rows: list[Change], *, tests_fix: bool) -> Answer | TrafficTable:
         options = []
         if not self._network.on_hosts:
             options.append("no-hosts")
         if not tests_fix:
             options.append("no-preview")
-        found = answer_across(self._network, words, options, apply_fixes)
-        if found is None:
-            raise Unclear("name two ports, VMs or addresses that exist, and one protocol and port")
+        with _naming_field(self._network, words):
+            found = answer_across(self._network, words, options, apply_fixes)
+            if found is None:
+                return readable_table(self._network, table_for(self._network, words, options, self._network.localized))
         way, back = (
             tuple(replace(hop, uuid=self._boxes.get(hop.uuid, hop.uuid)) for hop in hops)
             for hops in (found.way, found.back)

@@ -71,7 +71,8 @@ FAULTS = {
         RENAMED,
         "vm1 vm3",
         "node2",
-        "host node2.example now calls itself node2, which disconnects 2 ports",
+        "the hostname of node2.example has changed to node2, which disconnects 2 ports with the old name in "
+        "requested-chassis",
     ),
 }
 

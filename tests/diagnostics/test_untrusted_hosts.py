@@ -67,7 +67,7 @@ def test_hostname_makes_the_machine_of_a_fix_a_guess(net):
     assert (finding["run_on"], finding["guesses"]) == (CHASSIS, [])
 
     set_hostname(net, "database1")
-    guess = "database1 is a guess: it is the hostname that chassis h9 states for itself"
+    guess = "database1 is a guess: a host can claim any hostname, so check that its system-id is h9"
     (finding,) = problems(net, "no tunnel")
     assert (finding["run_on"], finding["guesses"]) == ("database1", [guess])
     answer = json.loads(net.sh("central1", "pyovn why --json vm1 vm2").out)

@@ -95,7 +95,7 @@ LEASE = {"server_id": "10.0.0.1", "server_mac": "00:00:00:00:00:01", "lease_time
         (router(router_port("end", "zz")), "end", "is not a MAC"),
         (router(router_port("end", MAC, "10.0.0.0/99")), "end", "is not IP/LENGTH"),
         (at_a_gateway_router(snat(external_ip="nonsense")), "snat nonsense 10.0.0.0/24", "are not two addresses"),
-        ([*router(nat=("snat",)), snat()], "snat 172.16.0.2 10.0.0.0/24", "no chassis applies it"),
+        ([*router(nat=("snat",)), snat()], "snat 172.16.0.2 10.0.0.0/24", "has no effect, because no port"),
         (
             at_a_gateway_port(distributed(external_mac="zz")),
             "dnat_and_snat 172.16.0.3 10.0.0.3",

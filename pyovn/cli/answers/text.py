@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
-from pyovn.catalogue.fault import Row, Strength
+from pyovn.catalogue.fault import Row, Stop, Strength
 from pyovn.catalogue.fix import Fix, line_of, northbound_changes
 from pyovn.cli.answers.scope import Section, scope_section, table_scope_section
 from pyovn.core.listing import counted, some_of
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 MAX_LINES = 12
 WIDEST_COLUMN = 48
 HEADING = "LINE  RESULT   EXPECTATION"
-NOT_TRIED = "not tested; it may need further commands, and allow other traffic"
+NOT_TRIED = "not tested; the fix may be incomplete, or may allow other traffic too"
 _INTERNAL_FIELDS = ("arrival", "awaits_twin", "evidence", "is_for_one_family", "leads", "reason")
 _PASSES = {True: "it passes", False: "it passes only sometimes", None: "it passes at least sometimes"}
 """The words for each value of `Answer.always`."""
@@ -107,9 +107,7 @@ def example_lines(answer: Answer) -> Iterator[str]:
 
 
 def _details(answer: Answer, *, has_headline: bool = False) -> Iterator[Section]:
-    yield "path", [_path(answer.way)]
-    if not _returns_by_same_path(answer):
-        yield "back", [_path(answer.back)]
+    yield from _paths(answer)
     yield "hosts", answer.pipeline
     if answer.row and (answer.advice or not answer.owner):
         yield "row", [_row_line(answer.row)]
@@ -158,6 +156,31 @@ def _without_empty_lines(sections: Iterable[Section]) -> Iterator[Section]:
     for label, lines in sections:
         if any(lines):
             yield label, [line for line in lines if line]
+
+
+def _paths(answer: Answer) -> Iterator[Section]:
+    """The path of the request, and that of the reply if it stops or differs. A request that stops has no reply."""
+    hop = answer.stop.hop if answer.stop and answer.verdict is Verdict.NO else None
+    if answer.stop is None or hop is None:
+        yield "path", [_path(answer.way)]
+        if not _returns_by_same_path(answer):
+            yield "back", [_path(answer.back)]
+    elif hop < len(answer.way):
+        yield "path", [_stopping_path(answer.way, hop, answer.stop)]
+    else:
+        yield "path", [_path(answer.way)]
+        yield "back", [_stopping_path(answer.back, hop - len(answer.way), answer.stop)]
+
+
+def _stopping_path(hops: tuple[Hop, ...], last: int, stop: Stop) -> str:
+    """A path with a mark after the last hop that the traffic reaches."""
+    passed = _path(hops[: last + 1])
+    if stop.is_after_handshake:
+        return f"{passed} (the connection opens, but its later packets stop here)"
+    mark = "stops here" if stop.direction == "request" else "the reply stops here"
+    if unreached := _path(hops[last + 1 :]):
+        return f"{passed} ({mark}; not reached: {unreached})"
+    return f"{passed} ({mark})"
 
 
 def _returns_by_same_path(answer: Answer) -> bool:

@@ -14,7 +14,7 @@ from pyovn.diagnostics.engine.explain.result import Answer
 from pyovn.diagnostics.tools.across_zones.answer import answer_across
 from pyovn.diagnostics.tools.across_zones.network import ZoneNetwork
 
-SEARCH_PROBLEMS = "the rows do not show a fix; `pyovn problems` examines and compares all zones"
+SEARCH_PROBLEMS = "no fix was found; `pyovn problems` examines and compares all zones"
 
 
 def reply_across_zones(call: Call, words: Sequence[str], verdict: EarlyVerdict) -> Reply:

@@ -13,7 +13,18 @@ if TYPE_CHECKING:
     from pyovn.diagnostics.engine.explain.result import Answer
     from pyovn.diagnostics.tools.doctor.path import LocalFault
 
-INTERFACE_COLUMNS = ("name", "external_ids", "error", "mtu", "options", "status", "bfd_status")
+INTERFACE_COLUMNS = (
+    "name",
+    "external_ids",
+    "error",
+    "mtu",
+    "options",
+    "status",
+    "bfd_status",
+    "ingress_policing_rate",
+    "ingress_policing_burst",
+    "ingress_policing_kpkts_rate",
+)
 
 
 class LocalHost:

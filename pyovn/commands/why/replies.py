@@ -24,9 +24,10 @@ from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import vswitch
 
 if TYPE_CHECKING:
+    from pyovn.diagnostics.engine.explain.listing import TrafficTable
     from pyovn.diagnostics.tools.policy.preview import Preview
 
-SEARCH_HISTORY = "the rows do not show a fix; if this has worked before, add --history to find the change that broke it"
+SEARCH_HISTORY = "no fix was found; if this has worked before, add --history to find the change that broke it"
 STATE_FACT = "write the missing fact into a file, and ask again with --outside=FILE"
 CHECK_HOSTS = (
     "if the traffic fails, run `pyovn doctor --probe` on each host of the path, and start any host that is down"
@@ -56,10 +57,10 @@ def reply_for(
     has_next_step = answer.remedy or answer.advice or answer.suggestion
     if answer.verdict is not Verdict.YES and not has_next_step:
         advice = last_resort
-        if answer.reached:
-            advice = CHECK_HOSTS
-        elif answer.missing and not answer.certain:
+        if answer.missing and not answer.certain:
             advice = STATE_FACT
+        elif answer.reached:
+            advice = CHECK_HOSTS
         answer = replace(answer, advice=(advice,))
 
     output = as_json(answer) if "json" in options else as_text(answer_lines(answer))
@@ -115,6 +116,21 @@ def about_groups(
     amend: Callable[[Answer], Answer] = lambda example: example,
 ) -> Reply:
     """Answer a question about groups with a table of the pairs that can reach each other."""
+    table = table_for(network, words, options, amend)
+    status = exit_status(table.verdict)
+    if "json" in options:
+        return Reply(status, as_json(table))
+    lines = table_lines(readable_table(network, table), everything="all" in options, packets="packets" in options)
+    return Reply(status, as_text(lines))
+
+
+def table_for(
+    network: ReadNetwork,
+    words: Sequence[str],
+    options: Collection[str],
+    amend: Callable[[Answer], Answer] = lambda example: example,
+) -> TrafficTable:
+    """The table for the words and options of a question. `amend` changes its example."""
     from pyovn.diagnostics.engine.explain.listing import table_of
     from pyovn.diagnostics.engine.explain.survey import SurveyTerms
 
@@ -123,11 +139,4 @@ def about_groups(
     source, destination, *traffic_words = words
     terms = SurveyTerms(traffic_of(traffic_words), "no-hosts" not in options, by_aliases=True)
     table = table_of(network, source, destination, terms)
-    if table.example:
-        table = replace(table, example=amend(table.example))
-
-    status = exit_status(table.verdict)
-    if "json" in options:
-        return Reply(status, as_json(table))
-    lines = table_lines(readable_table(network, table), everything="all" in options, packets="packets" in options)
-    return Reply(status, as_text(lines))
+    return replace(table, example=amend(table.example)) if table.example else table

@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
+from pyovn.commands.why.local_host import INTERFACE_COLUMNS
 from pyovn.commands.why.replies import about_pair
 from pyovn.diagnostics.model.database.fetch import Fetch, fetch_in, with_sessions
 from pyovn.diagnostics.model.database.memory import KEPT_ROWS, RowListCache
@@ -76,6 +77,9 @@ def _reply(
 ) -> str:
     asked, words, options, interfaces, *sessions = json.loads(request)
     if asked != list(remotes) or not all(store.connected and store.synced for store in (northbound, southbound)):
+        return ""
+    if not all(set(INTERFACE_COLUMNS) <= row.keys() for row in interfaces):
+        # The client is of another version.
         return ""
     north, south, indexes = _readers(northbound, southbound)
     for row in typed_rows(Sessions, sessions):

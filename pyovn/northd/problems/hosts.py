@@ -274,7 +274,7 @@ def physical(db: Engine, ref: str) -> Iterator[Fault]:
             fact = f"{fact}; did you mean {meant}?"
             remedy = network_fix(row.name, as_similar_name(meant, "NETWORK"))
         elif unused:
-            fact += f"; either a mapping is missing, or the port is meant for {some_of(unused)}, which no port names"
+            fact += f"; either a mapping is missing, or the port is meant for {some_of(unused)}, which no port uses"
         # A switch with several segments may have one without hosts.
         yield row_fault(PORT, row.name, fact, remedy, is_warning=bool(mapped))
 

@@ -126,14 +126,14 @@ def without_router_port(db: Engine, side: LogicalSwitchPort) -> Fault:
     name = SwitchPortOptions.router_port(side.options)
     meant = _meant_router_port(db, side)
     if name:
-        fact = f"should lead to a router, but there is no router port {name}"
+        fact = f"has the type router, but there is no router port {name}"
     else:
-        fact = "should lead to a router, but has no options:router-port"
+        fact = "has the type router, but no options:router-port"
     if meant or not name:
         setting = "options:router-port=" + atom(meant or Blank("ROUTERPORT"))
         return row_fault(PORT, side.name, fact, nbctl("set", PORT, side.name, setting, joins=True), column="options")
     fix = nbctl(
-        "lrp-add", Blank("ROUTER"), name, Blank("MAC"), Blank("IP/LENGTH"), joins=True, advice="if it has been deleted"
+        "lrp-add", Blank("ROUTER"), name, Blank("MAC"), Blank("IP/LENGTH"), joins=True, advice="if the port was deleted"
     )
     return row_fault(PORT, side.name, fact, fix, blamed=Row(ROUTER_PORT, name, "name"))
 

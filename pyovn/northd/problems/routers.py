@@ -297,7 +297,7 @@ def _without_peer(db: Engine, row: LogicalRouterPort, peer: str) -> Fault:
                 Blank("IP/LENGTH"),
                 f"peer={row.name}",
                 joins=True,
-                advice="if it has been deleted",
+                advice="if the port was deleted",
             )
             return row_fault(PORT, row.name, fact, fix, blamed=Row(PORT, peer, "name"))
         meant = naming[0] if len(naming) == 1 else Blank("PORT", naming)
@@ -444,7 +444,7 @@ def translation(db: Engine, ref: str) -> Iterator[Fault]:
             )
         return
     if not facts.is_placed and not _is_disabled(db, holders[0]):
-        fact = "no chassis applies it: no port of the router has a gateway chassis"
+        fact = "has no effect, because no port of the router has a gateway chassis"
         yield row_fault("NAT", name, fact, nbctl("lrp-set-gateway-chassis", Blank("PORT"), Blank("CHASSIS")))
     if facts.port and facts.external_mac and not row.logical_port:
         fact = (

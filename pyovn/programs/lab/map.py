@@ -11,6 +11,7 @@ from functools import partial
 from types import ModuleType
 
 from pyovn.command_io.database_copy import database_from
+from pyovn.core.mistake import Failed, Mistake
 from pyovn.core.paths import ovs_paths
 from pyovn.daemons.link import Service, listen_on
 from pyovn.diagnostics.tools.map.metrics import metrics
@@ -57,8 +58,11 @@ class LabMap:
         return database_from(module, backup.encode(), name)
 
     def follow(self) -> None:
-        """Update the map from the lab's databases. Raises `Failed` if they do not answer."""
-        self._loop.post(partial(self._view.show, *self._copies()))
+        """Update the map from the lab's databases. If they do not answer, it keeps their last state, and says so."""
+        try:
+            self._loop.post(partial(self._view.show, *self._copies()))
+        except (Mistake, Failed):
+            self._loop.post(self._view.lose_track)
 
     def close(self) -> None:
         self._loop.post(self._loop.stop)

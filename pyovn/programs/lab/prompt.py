@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
-from contextlib import closing, suppress
+from contextlib import closing
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -111,10 +111,8 @@ class MappedPrompt(Prompt):
     def run(self, line: str) -> Outcome:
         self.open_map = self._open
         outcome = super().run(line)
-        # Ignore failures, so that the map keeps its last state while the central node is stopped.
-        with suppress(Mistake, Failed):
-            if self._map is not None:
-                self._map.follow()
+        if self._map is not None:
+            self._map.follow()
         return outcome
 
     def _open(self) -> str:

@@ -30,6 +30,13 @@ class Probe(NamedTuple):
     def source(self) -> str:
         return str(ip_address(self.sender.v6 if ":" in self.address else self.sender.v4))
 
+    @property
+    def packet(self) -> Packet:
+        """The first packet."""
+        name, _, port = self.traffic.partition("/")
+        ends = int(ip_address(self.source)), int(ip_address(self.address))
+        return Packet(*ends, PROTOCOLS[name], CLIENT_PORT if port else 0, int(port or 0))
+
 
 @dataclass
 class Site:
@@ -52,10 +59,7 @@ class Site:
 
         The first may be lost while a router learns an address, or a load balancer a client.
         """
-        name, _, port = probe.traffic.partition("/")
-        ends = int(ip_address(probe.source)), int(ip_address(probe.address))
-        packet = Packet(*ends, PROTOCOLS[name], CLIENT_PORT if port else 0, int(port or 0))
-        return any(self.wires.exchange(probe.sender, packet, probe.receiver)[1] for _ in range(attempts))
+        return any(self.wires.exchange(probe.sender, probe.packet, probe.receiver)[1] for _ in range(attempts))
 
     def settle(self, seconds: float) -> None:
         self.lab.wait(seconds)

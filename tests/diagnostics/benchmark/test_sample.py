@@ -32,12 +32,21 @@ def test_tools_find_most_generated_mistakes_and_do_no_harm(seed):
     assert with_log[score.NAMED] >= 6 and with_log[score.EXACT] >= 4, with_log
 
 
-@pytest.mark.xfail(
-    strict=True, reason="without a complete segment, an address that no row has is assumed to be a machine outside"
-)
 def test_address_of_a_deleted_floating_ip_is_not_reached():
     lab = lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.2.2\nlr-nat-del r1 dnat_and_snat 172.16.0.2")
-    assert pings(lab, "172.16.0.2") == why(lab, "vm1 172.16.0.2")["reached"]
+    answer = why(lab, "vm1 172.16.0.2")
+    assert not pings(lab, "172.16.0.2") and not answer["certain"]
+    assert answer["missing"] == ["the [[machine]] or [[guest]] that has 172.16.0.2"]
+    lab.nodes["node1"].shell.files.write("/root/policy.txt", "must vm1 172.16.0.2 icmp\n")
+    assert "UNCLEAR" in lab.sh("node1", "pyovn check /root/policy.txt").out
+
+
+def test_machine_outside_is_reached_for_certain_once_a_router_has_seen_it():
+    lab = lab_with("outside# ip address add 172.16.0.77/24 dev eth0")
+    assert not why(lab, "vm1 172.16.0.77")["certain"]
+    assert pings(lab, "172.16.0.77")
+    answer = why(lab, "vm1 172.16.0.77")
+    assert answer["reached"] and answer["certain"]
 
 
 def test_ping_of_a_router_that_has_lost_its_gateway_chassis_is_not_predicted_to_pass():
@@ -56,12 +65,11 @@ def test_gateway_of_a_vlan_that_has_lost_its_router_is_not_taken_for_a_physical_
     assert not site.works(probe) and answer["verdict"] != "yes" and "no router port r1-s1" in answer["sentence"]
 
 
-@pytest.mark.xfail(strict=True, reason="unless the outside states the MAC address, a static MAC binding is believed")
 def test_wrong_static_mac_binding_of_the_physical_router_is_noticed():
     lab = lab_with(
         "static-mac-binding-add r1-outside 172.16.0.254 02:00:00:00:00:be\nnode1# ovn-sbctl --all destroy MAC_Binding"
     )
-    assert pings(lab, "1.1.1.1") == why(lab, "vm1 internet")["reached"]
+    assert not pings(lab, "1.1.1.1") and not why(lab, "vm1 internet")["certain"]
 
 
 def history_of(site, question, host="node1"):
@@ -173,10 +181,9 @@ def test_new_default_route_opens_no_unlisted_traffic_of_another_zone():
 def assert_no_yes_for_lost_traffic(site, question):
     probe = next(each for each in site.candidates if site.question(each, "node1") == question)
     site.settle(1)
-    assert site.works(probe) or tools.why(site, probe, on_hosts=True)["verdict"] != "yes"
+    assert not site.works(probe) and tools.why(site, probe, on_hosts=True)["verdict"] != "yes"
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="an ECMP route via this unusable next hop gets a yes")
 def test_second_default_route_that_loses_packets_is_noticed():
     site = sites.build(3024)
     Trial(site, 3024).prepare()
@@ -184,10 +191,9 @@ def test_second_default_route_that_loses_packets_is_noticed():
     assert_no_yes_for_lost_traffic(site, "m2-10@10.0.2.10 internet icmp")
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="this loss by options:distributed gets a yes")
 def test_distributed_load_balancer_that_loses_direct_traffic_to_a_vm_is_noticed():
     site = sites.build(3033)
     Trial(site, 3033).prepare()
-    balancer = "1e501714-95cb-4661-a6a4-6db412967169"
+    balancer = "forward-r2"
     site.lab.must("node1", f"ovn-nbctl --wait=hv set Load_Balancer {balancer} options:distributed=true")
     assert_no_yes_for_lost_traffic(site, "m9-20@2001:db8:9::20 2001:db8:2::10 tcp/80")

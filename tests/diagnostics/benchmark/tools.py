@@ -20,7 +20,7 @@ _PLACEHOLDER = re.compile(r"(?<![\w-])(?<!variables:)(?!ACL\b|NAT\b|BFD\b|DNS\b)
 _PROGRAMS = ("ovn-nbctl ", "ovn-sbctl ", "ovs-vsctl ", "ovn-ctl ", "ovs-ctl ", "ip ", "systemctl ", "pyovn undo ")
 _KEPT = (
     *("sentence", "row", "remedy", "guesses", "blanks", "suggestion", "notes", "advice", "owner"),
-    *("effect", "opens", "closes", "missing", "changes", "history", "way"),
+    *("effect", "opens", "closes", "missing", "changes", "history", "way", "back", "stop"),
 )
 
 

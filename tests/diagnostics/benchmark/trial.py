@@ -182,7 +182,7 @@ class Trial:
         is_slow = mistake.kind in HOST_KINDS and mistake.kind != "host: interface"
         self.site.settle(20 if is_slow else 8 if self.site.kind == "campus" else 4 if "Chassis" in mistake.kind else 1)
 
-    def _nearest(self, mistake: Mistake, random: Random) -> list[Probe]:
+    def nearest(self, mistake: Mistake, random: Random) -> list[Probe]:
         """The working connections, with those first that have most to do with the mistake. Rare words count most."""
         uses = Counter(word for words in self.working.values() for word in words)
         weights = dict.fromkeys(mistake.near, 1) | dict.fromkeys(mistake.parents, 1) | dict.fromkeys(mistake.own, 3)
@@ -200,7 +200,7 @@ class Trial:
         random = Random(f"{self.seed} {number}")
         if not self.make(mistake):
             return None
-        nearest = self._nearest(mistake, random)
+        nearest = self.nearest(mistake, random)
         probe = next((each for each in nearest[:NEAR] if not site.works(each)), None)
         if probe is None:
             return None
@@ -260,7 +260,7 @@ class Trial:
             return results[key]
 
         def with_effects(answer: dict) -> dict:
-            found = {key: value for key, value in answer.items() if key not in ("way", "changes")}
+            found = {key: value for key, value in answer.items() if key not in ("way", "back", "changes")}
             if tools.has_command(answer):
                 fix = effect(answer, MAX_ROUNDS)
                 found["fix"] = fix | {"listed": [each for each in fix["opened"] if _is_listed(each, answer)]}

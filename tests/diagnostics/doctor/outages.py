@@ -50,7 +50,7 @@ OUTAGES = {
     "bridge mapping": Outage(
         "node1",
         "ovs-vsctl remove open . external_ids ovn-bridge-mappings",
-        "maps no bridge to the physical network physnet1",
+        "has no bridge mapping for the physical network physnet1",
     ),
     "MTU": Outage("node2", "SET_MTU1500", "do not fit through the tunnels"),
     "ovn-controller killed": Outage(

@@ -45,7 +45,7 @@ def test_malformed_and_misspelled_settings_are_reported(monkeypatch):
 def test_host_without_a_segment_gets_all_of_them_as_alternatives():
     (finding,) = physical.mappings(on_segments("other:br-x"))
     unused = "it maps other, for which no switch has a localnet port"
-    assert finding.sentence == f"this host maps no bridge to any of the physical networks seg1, seg2; {unused}"
+    assert finding.sentence == f"this host has no bridge mapping for any of the physical networks seg1, seg2; {unused}"
     assert "ovn-bridge-mappings=other:br-x,NETWORK:BRIDGE  # " in line_of(finding.fix)
 
 

@@ -50,7 +50,7 @@ class Page:
         self._session = self._call("Target.attachToTarget", targetId=target["targetId"], flatten=True)["sessionId"]
         for domain in ("Page", "Runtime", "Log"):
             self._call(f"{domain}.enable")
-        self._call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
+        self.resize(width, height)
         scheme = {"name": "prefers-color-scheme", "value": "dark" if dark else "light"}
         self._call("Emulation.setEmulatedMedia", features=[scheme])
 
@@ -72,6 +72,16 @@ class Page:
             if answer.get("id") == self._count:
                 assert "error" not in answer, answer
                 return answer["result"]
+
+    def resize(self, width: int, height: int) -> None:
+        self._call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
+
+    def open_window(self, address: str) -> str:
+        """Open a further window, and return its id."""
+        return self._call("Target.createTarget", url=address, newWindow=True)["targetId"]
+
+    def close_window(self, window: str) -> None:
+        self._call("Target.closeTarget", targetId=window)
 
     def open(self, address: str) -> None:
         self._call("Page.navigate", url=address)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.catalogue.fault import Stop
 from pyovn.cli.answers.text import answer_sections
 from pyovn.daemons.link import Service, listen_on
 from pyovn.diagnostics.engine.explain.answer import answer
@@ -34,7 +35,7 @@ def serving(view, answer_to):
     loop = Loop()
 
     def ask(source, destination, traffic, then):
-        result = answer_to(source, destination, traffic)
+        result = answer_to(source, destination, traffic or "icmp")
         loop.post(partial(then, view.answer(result, answer_sections(result))))
         return True
 
@@ -72,6 +73,7 @@ def served():
                 way[:-1],
                 row=Row("ACL", "", "match", acl.uuid),
                 verdict=Verdict.NO,
+                stop=Stop("request", 3),
             )
         return Answer(source, destination, traffic, f"{source} reaches {destination}", way)
 
@@ -179,7 +181,7 @@ def test_clicking_two_vms_in_the_map_shows_the_path_between_them(served, page):
     page.wait("document.querySelector('.stop .decides .name')?.textContent === 'ACL to-lport 7 drop'")
     assert page.run("[...document.querySelectorAll('.stop .title, .drops')].map(each => each.textContent)") == [
         "db",
-        "✕ dropped here",
+        "✕ stops here",
     ]
 
     page.click("nav a:last-child")

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from pyovn.catalogue.fault import row_fault
 from pyovn.diagnostics.tools.map.canvas import ROOM
 from pyovn.diagnostics.tools.map.lettering import elided, width_of
-from pyovn.diagnostics.tools.map.path import Leg, draw_path
+from pyovn.diagnostics.tools.map.path import Leg, Mark, draw_path
 from pyovn.diagnostics.tools.map.topology import draw_topology
 from pyovn.diagnostics.tools.picture.picture import Element, Link, Picture, Rule, RuleSet, ShownPort
 
@@ -64,7 +64,7 @@ def test_names_stay_text():
     switch = Element(name, "switch", name, (name,), (port,), problems, rules)
     host = Element("host", "host", name, (name,), (port,))
     picture = Picture((switch, box(1, "router"), host), (Link((name, "1"), (name,)),), pinned=frozenset([name]))
-    for canvas in (draw_topology(picture), draw_path(Leg(port, [switch], name), [], name, "no")):
+    for canvas in (draw_topology(picture), draw_path(Leg(port, [switch], name), [], name, Mark("no", False, 1))):
         image = ElementTree.fromstring(canvas.svg())
         assert not image.findall(".//{*}b")
         assert "<b>\\x1b&" in "".join(image.itertext())

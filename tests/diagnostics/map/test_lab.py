@@ -37,7 +37,7 @@ def test_map_shows_changes_made_at_the_lab_prompt_and_ends_with_the_lab():
         assert get("/why?from=vm1&to=db1")["reached"]
         typed("ovn-nbctl --wait=hv acl-add db to-lport 6 'icmp4.tpye == 8' allow -- acl-add db to-lport 5 ip drop")
         assert "to-lport 5 drop" in get("/state")["picture"]
-        found = get("/why?from=vm1&to=db1")
-        assert not found["reached"] and found["stop"] == found["places"][-1]
+        found = get("/why?from=vm1&to=db1&traffic=icmp")
+        assert not found["reached"] and found["stop"] == "no request 3"
         assert [label for label, _ in found["sections"]][:4] == ["no", "path", "row", "fix"]
     assert lab.returncode == 0

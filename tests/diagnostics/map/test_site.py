@@ -7,7 +7,7 @@ import json
 
 import pytest
 
-from pyovn.core.machine import NEVER, Close, Closed
+from pyovn.core.machine import NEVER, Close
 from pyovn.diagnostics.engine.explain.answer import answer
 from pyovn.diagnostics.model.database.fetch import fetch_in
 from pyovn.diagnostics.tools.map.metrics import metrics
@@ -29,7 +29,7 @@ def site(network):
     fetches = [fetch_in(network.nb), fetch_in(network.sb)]
 
     def ask(source, destination, traffic, then):
-        then(view.answer(answer(*fetches, source, destination, traffic)))
+        then(view.answer(answer(*fetches, source, destination, traffic or "icmp")))
         return True
 
     return Site(
@@ -91,7 +91,7 @@ def test_why_endpoint_returns_a_verdict_or_asks_for_a_source_and_a_destination(s
     ],
 )
 def test_request_with_a_foreign_host_or_origin_header_gets_no_data(site, fields, status):
-    for path in ("/", "/state", "/metrics", "/why?from=vm1&to=vm2", "/none", "/events"):
+    for path in ("/", "/state", "/metrics", "/why?from=vm1&to=vm2", "/none", "/status"):
         found, body = Browser(site).get(path, **fields)
         assert found == (404 if status == 200 and path == "/none" else status)
         assert status == 200 or b"vm1" not in body
@@ -140,9 +140,9 @@ def test_head_requests_are_answered_and_oversized_requests_close_the_connection(
     ):
         response, end = Browser(site, 2).send(text)
         assert response.split()[1] == b"200" and isinstance(end, Close)
-    watcher = Browser(site, 3)
-    watcher.send("GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
-    assert isinstance(watcher.send("x" * 70_000)[-1], Close)
+    waiting = Browser(Site(None, lambda *question: True, str))
+    waiting.send("GET /why?from=vm1&to=vm2 HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    assert isinstance(waiting.send("x" * 70_000)[-1], Close)
 
 
 def test_fragmented_and_pipelined_requests_are_answered(site):
@@ -153,20 +153,22 @@ def test_fragmented_and_pipelined_requests_are_answered(site):
     assert [data.split()[1] for data in answers] == [b"200", b"200"]
 
 
-def test_event_stream_reports_database_changes_and_idle_connections_are_closed(site, network):
-    watcher = Browser(site)
-    silent = Browser(site, 2)
-    (head,) = watcher.send("GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
-    assert b"text/event-stream" in head
-    site.tick(1.0)
-    ((_, first),) = site.take()
-    site.tick(2.5)
-    assert site.take() == []
+def test_status_shows_changes_of_the_picture_and_of_rows_that_are_not_drawn(site, network):
+    def status():
+        return json.loads(Browser(site).get("/status")[1])
+
+    first = status()
+    assert first["connected"] and status() == first
     network.run("ovn-nbctl ls-add new")
-    site.tick(4.0)
-    ((_, second),) = site.take()
-    assert first != second
-    site.receive(1, Closed(""), 5.0)
+    second = status()
+    assert second["number"] > first["number"]
+    network.run("ovn-nbctl lr-route-add r1 10.9.0.0/16 10.0.1.2")
+    third = status()
+    assert third["number"] == second["number"] and third["revision"] > second["revision"]
+
+
+def test_idle_connections_are_closed(site):
+    silent = Browser(site)
     site.tick(IDLE_S)
     assert [(number, type(effect)) for number, effect in site.take()] == [(silent.number, Close)]
     assert site.due() == NEVER

@@ -93,10 +93,10 @@ def test_oversized_group_is_shown_as_a_list_of_its_switches_with_the_faulty_ones
 
 
 def test_path_view_shows_only_the_endpoints_the_passed_boxes_and_the_deciding_acl(cluster):
-    view = content(cluster, {"way": "s3", "ends": "10.0.3.7\npod-5-11", "row": "acl33", "stop": "no"})
+    view = content(cluster, {"way": "s3", "ends": "10.0.3.7\npod-5-11", "row": "acl33", "stop": "no request 1"})
     assert drawn(view) == ["pod-3-7", "node3", "pod-5-11"]
     assert (drawn(view, "name"), drawn(view, "match")) == (["ACL to-lport 1 drop"], ["tcp.dst == 33"])
-    assert drawn(view, "drops") == ["✕ dropped here"]
+    assert drawn(view, "drops") == ["✕ stops here"]
     assert (len(drawn(view, "wire way")), len(drawn(view, "wire far"))) == (1, 1)
     assert "pod-5-11" in [port["name"] for port in view["ports"]]
 
@@ -105,8 +105,9 @@ def test_path_view_shows_only_the_endpoints_the_passed_boxes_and_the_deciding_ac
     ("back", "stop", "reply"),
     [
         ("s5\nr\ns3", "", []),
-        ("s5\nr\ns3", "no", ["internet", "node5", "cluster", "node3", "pod-3-7"]),
-        ("s5", "unknown", ["internet", "node5", "pod-3-7"]),
+        ("s5\nr\ns3", "no request 1", []),
+        ("s5\nr\ns3", "no reply 3", ["internet", "node5", "cluster", "node3", "pod-3-7"]),
+        ("s5", "unknown reply 1", ["internet", "node5", "pod-3-7"]),
         ("s5\ns3", "", ["internet", "node5", "node3", "pod-3-7"]),
     ],
 )
@@ -174,7 +175,9 @@ def test_link_to_a_deleted_object_shows_an_overview_with_a_notice(cluster, query
     assert view["notice"] == "gone is not in the network." and view["tiles"]
 
 
-@pytest.mark.parametrize("query", [{}, {"by": ""}, {"by": "host"}, {"way": "gone"}, {"box": "gone"}])
+@pytest.mark.parametrize(
+    "query", [{}, {"by": ""}, {"by": "host"}, {"way": "gone", "ends": "a\nb", "stop": "no reply 9"}, {"box": "gone"}]
+)
 def test_an_empty_network_has_empty_views(query):
     assert content(Parts(Picture((), ())), query)["ports"] == []
 

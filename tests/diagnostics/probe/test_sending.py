@@ -284,7 +284,19 @@ def test_rate_limit_that_other_traffic_fills_is_named(net):
 
 
 @LONG
-def test_rate_limit_with_room_hides_no_narrow_tunnel(net):
+def test_policing_of_the_receiver_is_named_and_that_of_the_sender_is_not(net, undo):
+    undo("n1", "ovs-vsctl set Interface vm4 ingress_policing_rate=0 -- set Interface vm1 ingress_policing_rate=0")
+    net.must("n1", "ovs-vsctl set Interface vm1 ingress_policing_rate=1 ingress_policing_burst=8")
+    status, text = probe(net, "vm1 vm4 icmp")
+    assert status == 0 and "the ingress policing of vm1 with the rate limit 1 kbit/s" in text, text
+    net.must("n1", "ovs-vsctl set Interface vm4 ingress_policing_rate=1 ingress_policing_burst=8")
+    status, text = probe(net, "vm1 vm4 icmp")
+    assert text.startswith("no: the ingress policing of vm4 with the rate limit 1 kbit/s drops all packets of"), text
+
+
+@LONG
+def test_rate_limit_with_room_hides_no_narrow_tunnel(net, undo):
+    undo(net.cable, "n2", "mtu=0")
     nb(net, "qos-add web from-lport 100 'inport == \"vm1\"' rate=100000")
     assert "rate limit 100000 kbit/s" in probe(net, "vm1 vm2 icmp")[1]
     net.cable("n2", "mtu=1500")

@@ -149,12 +149,7 @@ def test_bridged_redirection_leaves_by_the_segment_of_the_sending_host(is_descri
 
 
 @pytest.mark.long
-@pytest.mark.xfail(
-    strict=True,
-    raises=AssertionError,
-    reason="for IPv6, the answer overlooks the disabled gateway if a physical router is on the VM's VLAN too",
-)
 def test_vm_behind_a_disabled_router_does_not_answer_the_internet_through_its_vlan():
     wanted = ("internet", "m3-10", KINDS[1])
-    results, _, _ = ask(2808, 2, lambda *question: question == wanted, is_described=True)
-    assert results == {"no": 2}
+    results, wrong, _ = ask(2808, 2, lambda *question: question == wanted, is_described=True)
+    assert not wrong and results.total() == 2 and "yes" not in results

@@ -210,9 +210,9 @@ _TUNNELS = {
 }
 _PHYSICAL_NETWORKS = {
     "no bridge mapping": _central(
-        "ovs-vsctl remove Open_vSwitch . external_ids ovn-bridge-mappings", "maps no bridge", "BRIDGE=br-ex"
+        "ovs-vsctl remove Open_vSwitch . external_ids ovn-bridge-mappings", "has no bridge mapping", "BRIDGE=br-ex"
     ),
-    "misspelled mapping": _central(f"{SET}ovn-bridge-mappings=phsynet1:br-ex", "which no port names"),
+    "misspelled mapping": _central(f"{SET}ovn-bridge-mappings=phsynet1:br-ex", "looks like a typo"),
     "misspelled bridge": _host(f"{SET}ovn-bridge-mappings=physnet1:br-exx", "has no bridge br-exx"),
     "missing bridge": _central("ovs-vsctl del-br br-ex", "has no bridge br-ex", "DEVICE=eth1"),
     "bridge without an uplink": _central("ovs-vsctl del-port eth1", "has no uplink", "DEVICE=eth1"),
@@ -333,7 +333,7 @@ _PORTS = {
     ),
     "changed hostname": _host(
         f"{SET}hostname=node2",
-        "now calls itself",
+        "has changed to",
         setup=f"node2# {SET}hostname=node2.example\n{PORT} vm3 options:requested-chassis=node2.example",
     ),
     "full zone of a port": _host(

@@ -55,8 +55,8 @@ MISTAKES = (
     Mistake(
         "misspelt iface-id",
         "node1# ovs-vsctl set Interface vm1 external_ids:iface-id=vm-1",
-        "vm1 is not bound to a host: none has claimed it; its interface needs external_ids:iface-id=vm1, and "
-        "interface vm1 has vm-1",
+        "vm1 is not bound to a host: none has claimed it; its interface needs external_ids:iface-id=vm1, but "
+        "interface vm1 has the iface-id vm-1",
         "ovs-vsctl set Interface vm1 external_ids:iface-id=vm1",
     ),
     Mistake(
@@ -170,7 +170,7 @@ MISTAKES = (
         "lsp-del web-r1",
         "switch web has no port for the router port r1-web",
         "ovn-nbctl lsp-add-router-port SWITCH to-r1-web r1-web  # SWITCH may be web: it has the subnet of r1-web, but "
-        "so may another tenant's switch",
+        "another tenant may use that subnet too",
     ),
     Mistake(
         "the receiver's switch has no router",
@@ -182,7 +182,7 @@ MISTAKES = (
     Mistake(
         "misspelt router port",
         "lsp-set-options web-r1 router-port=r1-wbe",
-        "Logical_Switch_Port web-r1: should lead to a router, but there is no router port r1-wbe",
+        "Logical_Switch_Port web-r1: has the type router, but there is no router port r1-wbe",
         "ovn-nbctl set Logical_Switch_Port web-r1 options:router-port=ROUTERPORT  "
         "# ROUTERPORT may be r1-web: its name is similar, and nothing is connected to it",
     ),
@@ -316,7 +316,7 @@ MISTAKES = (
         "nat without a gateway",
         "lrp-del-gateway-chassis r1-outside node1",
         "it leaves with its own address 10.0.1.2, to which external machines cannot reply: r1 has a snat rule for it, "
-        "but no port with a gateway chassis, where it would apply",
+        "but NAT needs a router port with a gateway chassis",
         "ovn-nbctl lrp-set-gateway-chassis r1-outside node1",
         question="vm1 internet",
         works=PING_OUT,
@@ -359,7 +359,8 @@ MISTAKES = (
     Mistake(
         "misspelt physical network",
         "lsp-set-options outside-physical network_name=physnet",
-        "node1 maps no bridge to the physical network physnet of outside-physical, only to physnet1",
+        "node1 has no bridge mapping for the physical network physnet, which outside-physical needs; "
+        "it maps only physnet1",
         "ovn-nbctl set Logical_Switch_Port outside-physical options:network_name=NETWORK  "
         "# NETWORK may be physnet1: its name is similar",
         question="vm1 internet",
@@ -368,7 +369,7 @@ MISTAKES = (
     Mistake(
         "host without a bridge mapping",
         "node1# ovs-vsctl remove Open_vSwitch . external_ids ovn-bridge-mappings",
-        "node1 maps no bridge to the physical network physnet1 of outside-physical",
+        "node1 has no bridge mapping for the physical network physnet1, which outside-physical needs",
         "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:BRIDGE  # on node1; "
         "BRIDGE may be br-ex: other hosts use it",
         question="vm1 internet",
@@ -544,8 +545,8 @@ MISTAKES = (
     Mistake(
         "snat without a gateway, to a neighbor",
         "lrp-del-gateway-chassis r1-outside node1",
-        "only an external route can bring replies back to 10.0.1.2: r1 has a snat rule for it, but no port with a "
-        "gateway chassis, where it would apply",
+        "only an external route can bring replies back to 10.0.1.2: r1 has a snat rule for it, but NAT needs a "
+        "router port with a gateway chassis",
         "ovn-nbctl lrp-set-gateway-chassis r1-outside node1",
         question="vm1 172.16.0.254",
         works="node1# ip netns exec vm1 ping -c 2 -W 1 172.16.0.254",

@@ -82,7 +82,7 @@ RARE_MISTAKES = (
     Mistake(
         "the receiver's router port misspelt",
         "lsp-set-options db-r1 router-port=r1-bd",
-        "Logical_Switch_Port db-r1: should lead to a router, but there is no router port r1-bd",
+        "Logical_Switch_Port db-r1: has the type router, but there is no router port r1-bd",
         "ovn-nbctl set Logical_Switch_Port db-r1 options:router-port=ROUTERPORT  "
         "# ROUTERPORT may be r1-db: its name is similar, and nothing is connected to it",
     ),
@@ -152,7 +152,7 @@ RARE_MISTAKES = (
     Mistake(
         "floating address without a gateway",
         "lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.3 -- lrp-del-gateway-chassis r1-outside node1",
-        "r1 has a NAT rule for 172.16.0.2, but no port with a gateway chassis, where it would apply",
+        "r1 has a NAT rule for 172.16.0.2, but NAT needs a router port with a gateway chassis",
         "ovn-nbctl lrp-set-gateway-chassis r1-outside node1",
         question="internet vm3",
         works=PING_IN,

@@ -55,7 +55,7 @@ CASES = {
     "misspelled mapping": (
         f"node1# {SET}ovn-bridge-mappings=physnett1:br-ex",
         "1.1.1.1",
-        "one to physnett1, which no port names",
+        "its mapping for physnett1 looks like a typo",
     ),
     "unplugged uplink": ("node1# ovs-vsctl del-port eth1", "1.1.1.1", "br-ex has no uplink"),
     "foreign tunnel endpoint": (f"node1# {SET}ovn-encap-ip=192.168.0.2", "10.0.2.2", "is not an address of this host"),
@@ -202,7 +202,7 @@ def test_failing_backend_gets_a_tested_fix():
     lab = lab_with(
         "lb-add shop 10.96.0.1:80 10.0.1.3:80,10.0.2.2:80 -- ls-lb-add web shop -- acl-add db to-lport 5 tcp drop"
     )
-    answer = json.loads(lab.must("node1", "pyovn why --json vm1 10.96.0.1 tcp/80"))
+    answer = json.loads(lab.sh("node1", "pyovn why --json vm1 10.96.0.1 tcp/80").out)
     assert answer["always"] is False and "the traffic passes" in answer["effect"], answer
     type_in(lab, "\n".join(f"node1# {command}" for command in answer["remedy"]))
     assert why(lab, "vm1 10.96.0.1 tcp/80")["always"]

@@ -164,7 +164,7 @@ def test_check_refuses_a_floating_ip_on_a_host_without_the_physical_network(net)
     key = "ovn-bridge-mappings"
     type_in(net, f"node2# ovs-vsctl remove Open_vSwitch . external_ids {key}")
     refused = gate(net, "must vm2 internet", floating)
-    assert refused.status == 1 and "node2 maps no bridge" in refused.err
+    assert refused.status == 1 and "node2 has no bridge mapping" in refused.err
     type_in(net, f"node2# ovs-vsctl set Open_vSwitch . external_ids:{key}=physnet1:br-ex")
     assert gate(net, "must vm2 internet", floating).status == 0
 

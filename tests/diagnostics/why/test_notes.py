@@ -24,6 +24,8 @@ def with_tunnel(net, **columns):
         "options": {},
         "status": {"tunnel_egress_iface": "ens3"},
         "bfd_status": {},
+        "ingress_policing_rate": 0,
+        "ingress_policing_kpkts_rate": 0,
     }
     interfaces = [
         plain | {"external_ids": {"iface-id": "vm1"}},
@@ -70,7 +72,7 @@ def test_why_reports_a_missing_provider_bridge_on_the_local_host(net):
 
 def test_why_notes_that_gateway_mtu_limits_the_packet_size(net):
     type_in(net, "set Logical_Router_Port r1-outside options:gateway_mtu=1400")
-    assert "above 1400 bytes do not fit through a gateway_mtu: router port r1-outside has" in net.must(
+    assert "above 1400 bytes do not fit through the router's gateway_mtu: its port r1-outside has" in net.must(
         "node1", "pyovn why vm1 internet"
     )
 

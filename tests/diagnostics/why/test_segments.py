@@ -128,7 +128,7 @@ def test_missing_bridge_mapping_is_explained_with_all_segments(lab, question):
     lab.must("node3", "ovs-vsctl remove open . external_ids ovn-bridge-mappings")
     change(lab, "sync")
     output = lab.sh("node1", f"pyovn why --no-preview {question}").out
-    assert "node3 maps no bridge to any of the physical networks rack1, rack2" in output, output
+    assert "node3 has no bridge mapping for any of the physical networks rack1, rack2" in output, output
     assert "ovn-bridge-mappings=NETWORK:BRIDGE" in output, output
 
 

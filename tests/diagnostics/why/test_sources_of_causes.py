@@ -54,7 +54,7 @@ def test_fault_near_the_path_does_not_replace_the_fix_that_works(net):
         answer["remedy"] == ["ovn-nbctl lr-route-add r1 0.0.0.0/0 172.16.0.254"]
         and answer["row"]["table"] == "Logical_Router"
     ), answer
-    assert answer["guesses"] == ["172.16.0.254 is a guess: the router has no other likely neighbor"]
+    assert answer["guesses"] == ["172.16.0.254 is a guess: it is the router's only likely next hop"]
 
 
 @pytest.mark.parametrize(("port", "other"), [("vm1", "db"), ("vm2", "web")])

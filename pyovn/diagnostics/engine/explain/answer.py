@@ -50,6 +50,7 @@ from pyovn.diagnostics.engine.explain.result import (
     Leads,
     Verdict,
 )
+from pyovn.diagnostics.engine.explain.stops import OFF_PATH, first_stop
 from pyovn.diagnostics.engine.explain.traces import trace_paths
 from pyovn.diagnostics.engine.explain.verdict import NO, YES, is_always, judged, of_any, undecided_by, verdict_after
 from pyovn.diagnostics.engine.reach.space import PORT, PROTOCOL, Box
@@ -57,6 +58,7 @@ from pyovn.diagnostics.engine.reach.traffic import BadTraffic, parse_traffic
 from pyovn.diagnostics.engine.undecided.not_understood import not_understood
 from pyovn.diagnostics.model.database.fetch import Fetch
 from pyovn.diagnostics.model.database.ports import LogicalPort
+from pyovn.diagnostics.model.endpoints.directory import directory_of
 from pyovn.diagnostics.model.endpoints.groups import is_name
 from pyovn.diagnostics.model.endpoints.lookup import (
     End,
@@ -147,7 +149,7 @@ def about_deleted_port(question: Question) -> Answer | None:
         if orphaned_interface(question, name) and not is_name(question.network, name):
             found = Answer(question.start.name, question.goal.name, str(question.traffic), "")
             found = with_safe_fix(question, judged(found, [deleted_port(question, name, plain_address(address))]))
-            return replace(found, leads=Leads())
+            return replace(found, leads=Leads(), stop=OFF_PATH)
     return None
 
 
@@ -254,7 +256,8 @@ def _check_ends(question: Question) -> None:
     start = question.start
     goal = question.goal
     if start.port is goal.port and (start.addresses == goal.addresses or _is_to_own_address(question)):
-        raise Unclear(f"the source and the destination are both {start.name}")
+        name = directory_of(question.network).replacements([start.name]).get(start.name, start.name)
+        raise Unclear(f"the source and the destination are both {name}")
     check_sender(question.network, start)
     check_compiled(question.network, (start, goal))
 
@@ -465,7 +468,10 @@ def _negative_answer(path: Path) -> Answer:
     cause = answer.reason
     assert cause is not None
     if path.verdict is NO:
-        answer = replace(answer, depends=tuple(assumed_routes(question)))
+        certain_losses = [loss for loss in path.losses if loss.is_lost]
+        answer = replace(answer, stop=first_stop(question, certain_losses), depends=tuple(assumed_routes(question)))
+    else:
+        answer = replace(answer, stop=first_stop(question, path.losses))
     if answer.depends and not is_forbidden(question, cause):
         answer = replace(answer, reason=replace(cause, max_strength=Strength.ASSUMPTION))
     return with_leads(question, answer, cause)

@@ -21,6 +21,7 @@ from pyovn.diagnostics.engine.explain.missing_facts import bypassing_ovn, missin
 from pyovn.diagnostics.engine.reach.exchange import Journey
 from pyovn.diagnostics.engine.twin.features import unmodelled
 from pyovn.diagnostics.engine.undecided.gateway_ports import doubtful_router_ports
+from pyovn.diagnostics.engine.undecided.physical_neighbors import doubtful_neighbors
 from pyovn.diagnostics.engine.undecided.undefined import undefined_outcomes
 from pyovn.diagnostics.model.network.view import ReadNetwork
 
@@ -32,6 +33,7 @@ def reasons_to_doubt(network: ReadNetwork, journey: Journey) -> Iterator[Fault]:
         doubtful_router_ports,  # A router port's settings make the logical flows unreliable.
         bypassing_ovn,  # The packet may take a way outside OVN.
         missing_facts,  # The outcome depends on a guest or a physical router that is not described.
+        doubtful_neighbors,  # Nothing shows that a neighbor on a physical network takes the packet.
         unmodelled,  # The engine lacks a feature, so a copy of the hosts has to decide.
     )
     for find in finders:

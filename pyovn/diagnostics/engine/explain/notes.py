@@ -199,7 +199,7 @@ def _narrow_gateways(question: Question) -> Iterator[str]:
                 port = question.network.port_at(table.packet[OUTPORT] or table.packet[INPORT])
                 row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
                 mtu = RouterPortOptions.gateway_mtu(row.options) if row else 0
-                yield from _too_long(question, "a gateway_mtu", f"router port {port and port.name}", mtu)
+                yield from _too_long(question, "the router's gateway_mtu", f"its port {port and port.name}", mtu)
 
 
 def _narrow_tunnels(question: Question) -> Iterator[str]:

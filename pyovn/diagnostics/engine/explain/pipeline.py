@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pyovn.catalogue.fault import Fate, Fault
+from pyovn.catalogue.fault import Fate, Fault, Stop
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.causes.hosts import host_faults
 from pyovn.diagnostics.engine.explain.causes.machines import binding_fault, port_faults
@@ -79,13 +79,15 @@ def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Fa
 
 def _loss(question: Question, outcome: Outcome, features: Sequence[Fault]) -> Fault:
     """The evidence that the twin has lost a packet, with the row and the fix of the most likely cause."""
+    step = outcome.traces[-1].sent.step
+    stop = Stop("reply" if step % 2 else "request", None, is_after_handshake=step > 1)
     if outcome.traces[-1].unresolved is not None:
         # Only the host of an external port answers its requests for a router's MAC address.
         for end in (question.start, question.goal):
             if end.port and end.port.kind == "external" and (cause := binding_fault(question, end.port)):
-                return replace(cause, sentence=f"{cause.sentence}; as a result, {_failure(outcome)}")
+                return replace(cause, sentence=f"{cause.sentence}; as a result, {_failure(outcome)}", stop=stop)
     blamed = max(features, key=lambda each: bool(each.remedy))
-    return Fault(_failure(outcome), blamed.row, blamed.remedy)
+    return Fault(_failure(outcome), blamed.row, blamed.remedy, stop=stop)
 
 
 def _beyond_pipeline(attempts: Sequence[Question]) -> str:

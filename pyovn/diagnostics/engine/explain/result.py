@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from enum import Enum
 
-from pyovn.catalogue.fault import Fault, Row, Strength
+from pyovn.catalogue.fault import Fault, Row, Stop, Strength
 from pyovn.catalogue.fix import Fix, blanks_of, guesses_of, is_certain, is_testable
 from pyovn.catalogue.kinds import Kind
 from pyovn.core.value import Value, replace
@@ -137,9 +137,9 @@ class Answer(Value, frozen=True):
     sentence: str
     """The first line of the text output, without the verdict."""
     way: tuple[Hop, ...] = ()
-    """The path of the request. If the answer is *no*, it ends where the packet is lost."""
+    """The path of the request, as far as the logical flows lead it. It may get less far: see `stop`."""
     back: tuple[Hop, ...] = ()
-    """The path of the reply."""
+    """The path that the logical flows have for the reply, also if a fault of a host stops the request."""
     row: Row | None = None
     """The row that blocks the traffic, if there is one."""
     remedy: tuple[Fix, ...] = ()
@@ -193,6 +193,10 @@ class Answer(Value, frozen=True):
     """If several availability zones were given, the one that has the row and needs the fix."""
     suggestion: Suggestion | None = None
     """If no fix has passed its test, a removal that has."""
+    stop: Stop | None = None
+    """For a *no*, the place at which the traffic stops. For *unknown*, the place beyond which it cannot be followed, if
+    there is one.
+    """
     leads: Leads | None = None
     """Not in the JSON output."""
     is_for_one_family: bool = False

@@ -12,13 +12,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from pyovn.catalogue.fault import Fate, Fault, Row, lost_if
+from pyovn.catalogue.fault import Fate, Fault, Row, Stop, lost_if
 from pyovn.catalogue.fix import Blank, Guess, nbctl
 from pyovn.catalogue.neutron import is_of_network, left_out_of_dhcp
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.answer import decide
 from pyovn.diagnostics.engine.explain.binding_facts import is_plugged_here
-from pyovn.diagnostics.engine.explain.causes.machines import port_faults
+from pyovn.diagnostics.engine.explain.causes.machines import port_faults, sender_faults
 from pyovn.diagnostics.engine.explain.causes.owners import cloud_on_path, with_safe_fix
 from pyovn.diagnostics.engine.explain.causes.permissions import AttachedAcl, acl_above, acl_behind, refused_address
 from pyovn.diagnostics.engine.explain.dhcp import DHCP_REQUESTS
@@ -53,6 +53,7 @@ from pyovn.schemas import nb
 _METADATA = "169.254.169.254"
 _METADATA6 = 0xFE80 << 112 | 0xA9FEA9FE
 _HTTP = PacketKind(TCP, CLIENT_PORT, 80)
+_AT_SWITCH = Stop("request", 1)
 _DOMAIN_OPTIONS = ("domain_search_list", "domain_search", "domain_name")
 
 
@@ -61,7 +62,7 @@ def about_service(question: Question, service: str, name: str = "") -> Answer:
     port = question.start.port
     if port is None or port.kind:
         raise Unclear(f"{service} needs a VM with an ordinary port, and {question.start.name} is none")
-    if cause := next(port_faults(question, port), None):
+    if cause := next(sender_faults(question, port), None):
         return _refusal(question, port, service, cause)
     if service == "dns":
         return _dns(question, port, name)
@@ -75,9 +76,8 @@ def _way(question: Question, port: LogicalPort) -> tuple[Hop, ...]:
 
 
 def _refusal(question: Question, port: LogicalPort, service: str, cause: Fault) -> Answer:
-    return with_safe_fix(
-        question, judged(Answer(question.start.name, service, service, "", _way(question, port)), [cause])
-    )
+    answer = Answer(question.start.name, service, service, "", _way(question, port))
+    return with_safe_fix(question, judged(answer, [replace(cause, stop=cause.stop or _AT_SWITCH)]))
 
 
 def _options(question: Question, port: LogicalPort, *, ipv6: bool) -> nb.DHCPOptions | None:
@@ -254,7 +254,7 @@ def _losses(
             yield _by_acl(question, port, acl, target, kind)
     if steps and steps[-1].stage in PORT_SECURITY and not steps[-1].is_ingress and receiver is port:
         cause = refused_address(question, port, steps[-1])
-        yield replace(cause, sentence=f"the DHCP offer is dropped: {cause.sentence}")
+        yield replace(cause, sentence=f"the DHCP offer is dropped: {cause.sentence}", stop=Stop("reply", 1))
     switch = network.datapath(port.datapath)
     yield Fault(
         f"{place(switch)} does not answer {kind}" + (f": it is lost in {steps[-1].stage_name}" if steps else "")

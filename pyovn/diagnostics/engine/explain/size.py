@@ -6,12 +6,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.catalogue.fault import Fate, Fault, Row
+from pyovn.catalogue.fault import Fate, Fault, Row, Stop
 from pyovn.core.value import replace
-from pyovn.diagnostics.engine.explain.causes.hosts import own_tunnel
+from pyovn.diagnostics.engine.explain.answer import with_entry
+from pyovn.diagnostics.engine.explain.causes.hosts import around_tunnels, own_tunnel
 from pyovn.diagnostics.engine.explain.notes import machine_mtu, overhead
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.explain.result import Answer
+from pyovn.diagnostics.engine.explain.stops import AT_SENDER, at_step, order_of
+from pyovn.diagnostics.engine.explain.traces import trace_paths
 from pyovn.diagnostics.engine.explain.verdict import judged
 from pyovn.diagnostics.model.network.hosts import all_hosts
 from pyovn.schemas import nb
@@ -23,7 +26,12 @@ def with_size(question: Question, answer: Answer, size: int) -> Answer:
     if not answer.reached:
         return answer
     question = _with_receiver(question, answer)
-    limits = [*_of_machines(question, size), *_of_routers(question, answer, size), *_of_tunnels(question, answer, size)]
+    limits = [
+        *_of_machines(question, answer, size),
+        *_of_routers(question, answer, size),
+        *_of_tunnels(question, answer, size),
+    ]
+    limits.sort(key=lambda limit: order_of(limit.stop or AT_SENDER))
     answer = judged(replace(answer.continued(f", with packets of {size} bytes"), passes=""), limits)
     if not answer.reached:
         return replace(answer, depends=(), advice=("send smaller packets, or raise that MTU",))
@@ -38,21 +46,26 @@ def _with_receiver(question: Question, answer: Answer) -> Question:
     return replace(question, goal=question.goal._replace(port=receiver))
 
 
-def _of_machines(question: Question, size: int) -> Iterator[Fault]:
+def _of_machines(question: Question, answer: Answer, size: int) -> Iterator[Fault]:
     mtu = machine_mtu(question, default=0)
     if 0 < mtu < size:
-        yield Fault(f"packets of {size} bytes do not fit the MTU {mtu} that DHCP or a device gives to one of the VMs")
+        of_sender = machine_mtu(replace(question, goal=question.start), default=size)
+        stop = AT_SENDER if of_sender < size else _at(answer, len(answer.way) - 2)
+        sentence = f"packets of {size} bytes do not fit the MTU {mtu} that DHCP or a device gives to one of the VMs"
+        yield Fault(sentence, stop=stop)
+
+
+def _at(answer: Answer, hop: int) -> Stop:
+    return Stop("request" if hop < len(answer.way) else "reply", hop)
 
 
 def _of_routers(question: Question, answer: Answer, size: int) -> Iterator[Fault]:
-    names = [
-        name
-        for hop in (*answer.way, *answer.back)
-        if hop.kind == "router"
-        for name in (hop.inport, hop.outport)
-        if name
-    ]
-    for name in dict.fromkeys(names):
+    stops: dict[str, Stop] = {}
+    for position, hop in enumerate((*answer.way, *answer.back)):
+        if hop.kind == "router":
+            for name in filter(None, (hop.inport, hop.outport)):
+                stops.setdefault(name, _at(answer, position))
+    for name, stop in stops.items():
         row = question.northbound.named(nb.LogicalRouterPort, name)
         mtu = RouterPortOptions.gateway_mtu(row.options) if row else 0
         if row is None or not 0 < mtu < size:
@@ -60,9 +73,10 @@ def _of_routers(question: Question, answer: Answer, size: int) -> Iterator[Fault
         sentence = f"packets of {size} bytes exceed the gateway_mtu {mtu} of {name}"
         column = Row("Logical_Router_Port", name, "options", row.uuid)
         if RouterPortOptions.gateway_mtu_bypass in row.options:
-            yield Fault(f"{sentence}, unless they match its gateway_mtu_bypass", column, fate=Fate.PERHAPS_LOST)
+            sentence += ", unless they match its gateway_mtu_bypass"
+            yield Fault(sentence, column, fate=Fate.PERHAPS_LOST, stop=stop)
         else:
-            yield Fault(f"{sentence}; the router tells the sender to use smaller ones", column)
+            yield Fault(f"{sentence}; the router tells the sender to use smaller ones", column, stop=stop)
 
 
 def _host_pairs(question: Question, answer: Answer) -> list[tuple[int, int]]:
@@ -78,7 +92,18 @@ def _of_tunnels(question: Question, answer: Answer, size: int) -> Iterator[Fault
         added = overhead(question, other)
         if row is not None and row.mtu and row.mtu < size + added:
             reason = f"it adds {added} bytes, and {row.status.get('tunnel_egress_iface')} has the MTU {row.mtu}"
-            yield Fault(f"packets of {size} bytes do not fit through the tunnel {row.name}: {reason}")
+            sentence = f"packets of {size} bytes do not fit through the tunnel {row.name}: {reason}"
+            yield Fault(sentence, stop=_before_tunnel(question, (one, other)))
+
+
+def _before_tunnel(question: Question, ends: tuple[int, int]) -> Stop | None:
+    """The first place at which the request or the reply takes the tunnel between two hosts."""
+    for attempt in trace_paths(with_entry(question)):
+        for leg in attempt.legs:
+            for near, far in around_tunnels(attempt, leg):
+                if {near.host, far.host} == set(ends):
+                    return at_step(attempt, leg, near)
+    return None
 
 
 def _assumptions(question: Question, answer: Answer, size: int) -> Iterator[str]:

@@ -89,7 +89,7 @@ def judged(answer: Answer, evidence: Iterable[Fault]) -> Answer:
                 overturned = deciding or answer
                 notes.append(f"according to the logical flows: {overturned.sentence}")
             deciding = item
-        if item.missing and (item is deciding or item.fate is Fate.UNKNOWN):
+        if item.missing and (item is deciding or item.fate is Fate.UNKNOWN or verdict is UNCONFIRMED):
             missing.append(item.missing)
 
     answer = replace(answer, verdict=verdict, evidence=answer.evidence + items, missing=tuple(dict.fromkeys(missing)))
@@ -105,6 +105,7 @@ def _headed_by(reason: Fault, answer: Answer) -> Answer:
     # A fix is of no use for packets that the evidence does not even show to be lost.
     remedy = reason.remedy if reason.fate in (Fate.LOST, Fate.PERHAPS_LOST) else ()
     answer = replace(answer, reason=reason, sentence=reason.sentence, row=reason.row, remedy=remedy, arrival=None)
+    answer = replace(answer, stop=reason.stop)
     answer = replace(answer, notes=notes_besides(reason, answer.notes))
     # These fields described the fix of the overturned answer.
     return replace(answer, owner=(), advice=(), effect="", opens=(), closes=(), changes=(), suggestion=None, leads=None)

@@ -42,7 +42,7 @@ from pyovn.diagnostics.model.network.words import called
 from pyovn.diagnostics.model.outside.guests import proxied_by
 from pyovn.packet import slot
 from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions
+from pyovn.schemas.nb_settings import LoadBalancerOptions, RouterOptions, SwitchConfig, SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, FlowIds, PortOptions
 
 # The names of the features, as an answer prints them.
@@ -287,11 +287,25 @@ def _features_of_router(network: ReadNetwork, journey: Journey, step: Step) -> I
         private = [ip.inner for ip in distributed_addresses(network, inport.datapath)]
         boxes, _ = in_networks(asked_for, private, step.boxes)
         yield _feature_in_column(step, FLOATING_IP, "nat", boxes)
+        if _has_distributed_balancer(network, step.datapath.northbound):
+            # It lets every host take the packets for the gateway port, also those that are not for its VIPs.
+            yield _feature_in_column(step, DISTRIBUTED_BALANCER, "load_balancer")
     if network.kind_at(step.fields[OUTPORT]) == "chassisredirect":
         # From inside, through the gateway, to a distributed floating IP of the same router.
         public = [ip.outer for ip in distributed_addresses(network, step.datapath.uuid)]
         boxes, _ = in_networks(asked_for, public, step.boxes)
         yield _feature_in_column(step, FLOATING_IP, "nat", boxes)
+
+
+@remembered
+def _has_distributed_balancer(network: ReadNetwork, router: str) -> bool:
+    northbound = network.northbound
+    uuids = []
+    for row in northbound.where(nb.LogicalRouter, "_uuid", router, columns="load_balancer load_balancer_group"):
+        groups = northbound.among(nb.LoadBalancerGroup, "_uuid", row.load_balancer_group)
+        uuids += [*row.load_balancer, *(uuid for group in groups for uuid in group.load_balancer)]
+    balancers = northbound.among(nb.LoadBalancer, "_uuid", uuids, columns="options")
+    return any(LoadBalancerOptions.distributed(row.options) for row in balancers)
 
 
 def _is_learned_route(network: ReadNetwork, step: Step) -> bool:

@@ -122,6 +122,10 @@ class Cloud:
         """The address of an object that is not a port; empty if none has this name."""
         return ""
 
+    def service_name(self, balancer_ids: Ids) -> str:
+        """The name for which `address_of` gives a VIP of a load balancer; empty if there is none."""
+        return ""
+
     def address_rank(self, name: str) -> Rank:
         """The rank of a name for which `address_of` has an address."""
         return Rank.ID

@@ -85,6 +85,11 @@ def tenant(ids: Ids) -> dict[str, str]:
     return {kind: name for cloud in CLOUDS for kind, name in cloud.tenant(ids).items()} if ids else {}
 
 
+def service_name(balancer_ids: Ids) -> str:
+    """The name by which a question refers to the VIP of a cloud's load balancer; empty if there is none."""
+    return next(filter(None, (cloud.service_name(balancer_ids) for cloud in CLOUDS)), "")
+
+
 def is_left_plugged(interface_ids: Ids) -> bool:
     """Whether a cloud leaves an interface on its bridge while the instance does not run on the host."""
     return any(cloud.leaves_plugged(interface_ids) for cloud in CLOUDS)

@@ -125,6 +125,10 @@ class Kubernetes(Cloud):
             default="",
         )
 
+    def service_name(self, balancer_ids: Ids) -> str:
+        is_service = balancer_ids.get(f"{_OWN}kind") == "Service" and _SERVICE in balancer_ids
+        return f"service/{balancer_ids[_SERVICE]}" if is_service else ""
+
     def address_rank(self, name: str) -> Rank:
         """Without its prefix, the name of a service yields to that of a pod."""
         return Rank.ID if name.startswith("service/") else Rank.NAME

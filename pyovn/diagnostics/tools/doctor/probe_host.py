@@ -41,6 +41,7 @@ from pyovn.diagnostics.tools.probe.host import (
     VmPort,
     Watched,
 )
+from pyovn.openflow.messages.port_stats import POLICED
 from pyovn.packet.address import parse_mac
 from pyovn.packet.flow import ICMP
 from pyovn.schemas import sb, vswitch
@@ -117,6 +118,11 @@ class NodeProbeHost:
             return None
         statistics = run("meter-stats", self.integration_bridge, f"meter={meter[1]}")
         return sum(map(int, re.findall(r"\bpacket_count:(\d+)", statistics)))
+
+    def policer_drops(self, interface: str) -> int | None:
+        words = ("-O", CONTROLLER_PROTOCOL, "dump-ports", self.integration_bridge, interface)
+        counter = re.search(rf"\b{POLICED}=(\d+)", self._node.system.run("ovs-ofctl", *words))
+        return int(counter[1]) if counter else None
 
     def tracked_ports(self, port: str, datapaths: Collection[str]) -> set[int]:
         node = self._node

@@ -176,21 +176,25 @@ def hop_card(place: Element, row: str, stop: str) -> Card:
     card.classes.append("way")
     for kind, rule in rules:
         card.add_rule(kind, rule)
-    if stop:
-        card.classes.append("stop")
-        card.add_text("drops", [stop])
-    return card
+    return _with_stop(card, stop)
 
 
-def end_card(end: ShownPort | str) -> Card:
+def end_card(end: ShownPort | str, stop: str) -> Card:
     """The card of a path's source or destination: a port, or else the text of the question."""
     if isinstance(end, str):
-        return Card("address", end, 0)
+        return _with_stop(Card("address", end, width_of(stop, TITLE)), stop)
     facts = _abridged(list(_port_facts(end)))
-    card = Card("vm", end.title, _room_for(facts))
+    card = Card("vm", end.title, max(_room_for(facts), width_of(stop, TITLE)))
     card.classes.append("port")
     card.data["port"] = end.name
     card.add_text("note", facts)
+    return _with_stop(card, stop)
+
+
+def _with_stop(card: Card, stop: str) -> Card:
+    if stop:
+        card.classes.append("stop")
+        card.add_text("drops", [stop])
     return card
 
 

@@ -7,22 +7,23 @@ A box is a switch, router, physical network or host. The query parameters of `/s
 - `by` and `group`: one group
 - `box`: one box and its surroundings; `row` names a port, ACL or load balancer that must be listed
 - `way`: the ids of the boxes on a packet's path, one on each line. `back` has those of the reply, and `ends` the source
-  and the destination. `row` is the deciding rule, and `stop` is `no` or `unknown` if the packet ends at the last box
+  and the destination. `row` is the deciding row, `hosts` the hosts that the answer names, and `width` the room in
+  pixels. `stop` has the verdict, the leg and the position of the last card that is reached, as in `no reply 2`
 """
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from itertools import groupby
 from typing import Any
 
 from pyovn.catalogue.fault import Fault
-from pyovn.catalogue.fix import labelled
+from pyovn.catalogue.fix import commands_of, comments_of, guesses_of, offered
+from pyovn.core.number import whole_number
 from pyovn.diagnostics.tools.map.canvas import ROOM, Canvas
 from pyovn.diagnostics.tools.map.cards import notes_of
 from pyovn.diagnostics.tools.map.parts import GROUPINGS, Group, Parts, alone
-from pyovn.diagnostics.tools.map.path import Leg, draw_path
+from pyovn.diagnostics.tools.map.path import MARKS, Leg, Mark, draw_path
 from pyovn.diagnostics.tools.map.tiles import tiles
 from pyovn.diagnostics.tools.map.topology import draw_topology
 from pyovn.diagnostics.tools.picture.layout import draw
@@ -73,7 +74,7 @@ def _overview(parts: Parts) -> tuple[Picture, Canvas] | None:
 
 
 def _view(parts: Parts, query: Mapping[str, str], overview: tuple[Picture, Canvas] | None) -> Content:
-    if query.get("way"):
+    if query.get("ends"):
         return _path(parts, query)
     box = query.get("box", "")
     if box in parts.places:
@@ -131,21 +132,36 @@ def _legible(picture: Picture, members: Sequence[Element]) -> Canvas | None:
 
 
 def _path(parts: Parts, query: Mapping[str, str]) -> Content:
-    way = _passed(parts, query["way"])
+    way = _passed(parts, query.get("way", ""))
     back = _passed(parts, query.get("back", ""))
     source, destination, *_ = *query.get("ends", "").splitlines(), "", ""
     request = Leg(parts.port(source, way[:1]) or source, way, parts.port(destination, way[-1:]) or destination)
-    canvas = draw_path(request, back, query.get("row", ""), query.get("stop", ""))
+    room = min(whole_number(query.get("width", "")) or ROOM, ROOM)
+    canvas = draw_path(request, back, query.get("row", ""), _mark(query.get("stop", "")), room)
     ids = {place.id for place in (*way, *back)}
     places = tuple(place for place in parts.whole.places if place.id in ids)
     ends = [end.name for end in (request.source, request.destination) if isinstance(end, ShownPort)]
     picture = Picture(places, parts.links_among(ids), pinned=frozenset(ends))
-    return _drawn(parts, picture, canvas.svg()) | {"title": "path"}
+
+    # The picture has no hosts, but their own problems may be the cause.
+    names = query.get("hosts", "").splitlines()
+    hosts = [
+        place._replace(ports=())
+        for place in parts.whole.places
+        if place.kind == "host" and (place.title in names or place.id == query.get("row"))
+    ]
+    return _drawn(parts, picture, canvas.svg()) | {"title": "path", "problems": _problems([*hosts, *places])}
+
+
+def _mark(text: str) -> Mark | None:
+    match text.split():
+        case verdict, leg, position if verdict in MARKS:
+            return Mark(verdict, leg == "reply", whole_number(position))
+    return None
 
 
 def _passed(parts: Parts, ids: str) -> list[Element]:
-    """The boxes of a path. A transit switch counts once, although the packet passes its copies in two zones."""
-    return [parts.places[ref] for ref, _ in groupby(ids.splitlines()) if ref in parts.places]
+    return [parts.places[ref] for ref in ids.splitlines() if ref in parts.places]
 
 
 def _drawn(parts: Parts, picture: Picture, image: str) -> Content:
@@ -172,14 +188,20 @@ def _problems(places: Iterable[Element], problems: Iterable[Fault] | None = None
     where = {problem: place.id for place in ordered for problem in place.all_problems()}
     if problems is None:
         problems = where
-    return [
-        {"text": each.text, "remedy": labelled(each.fix), "idle": each.is_warning, "place": where.get(each, "")}
-        for each in problems
-    ]
+    return [_problem(each) | {"place": where.get(each, "")} for each in problems]
+
+
+def _problem(problem: Fault) -> Content:
+    """A problem with its command. The comments are apart, so that the command can be copied alone."""
+    fields = {"text": problem.text, "idle": problem.is_warning, "remedy": "", "comments": ()}
+    fix = problem.fix
+    if fix is None or not offered([fix]):
+        return fields
+    return fields | {"remedy": commands_of(fix), "comments": [*comments_of(fix), *guesses_of([fix])]}
 
 
 def _box(place: Element) -> Content:
-    problems = [{"text": problem.text, "idle": problem.is_warning} for problem in place.all_problems()]
+    problems = list(map(_problem, place.all_problems()))
     return {"kind": place.kind, "title": place.title, "notes": notes_of(place), "problems": problems}
 
 

@@ -10,7 +10,7 @@ from itertools import accumulate
 from math import ceil
 from string import ascii_lowercase, ascii_uppercase, digits
 
-from pyovn.core.printable import printable
+from pyovn.core.printable import legible
 
 REGULAR = 12.0
 """The font size of a card's text in pixels, as in `page.css`."""
@@ -31,12 +31,12 @@ _EMS = {
 
 def width_of(text: str, size: float = REGULAR) -> int:
     """The width of a text in pixels."""
-    return ceil(size * sum(_EMS.get(char, 1.0) for char in printable(text)))
+    return ceil(size * sum(_EMS.get(char, 1.0) for char in legible(text)))
 
 
 def elided(text: str, room: int, size: float = REGULAR) -> str:
     """Fit a text into `room` pixels by leaving out its middle, because generated names often differ only at the end."""
-    text = printable(text)
+    text = legible(text)
     if width_of(text, size) <= room:
         return text
     half = (room / size - 1) / 2

@@ -1,14 +1,19 @@
 // The map: draws what the server sends, follows changes, and asks whether one VM reaches another.
-// The URL's parameters are the whole state of the page: the view (by, group, box, row) and the question (from, to, traffic).
+// The URL's parameters are the whole state of the page: the view (by, group, box, row), the box whose details are
+// shown (selected), and the question (from, to, traffic).
 "use strict";
 
 const byId = id => document.getElementById(id);
 const area = byId("picture"), form = byId("why"), answer = byId("answer"), detail = byId("place");
 const search = byId("search"), MAX_LISTED = 200, VIEW = ["by", "group", "box", "row"], QUESTION = ["from", "to", "traffic"];
 const MIN_TEXT_PX = 11, MAX_OPENING_SCALE = 1.35;
+const POLL_MS = 1000, PATIENCE_MS = 4000, SETTLE_MS = 2000, MAX_AGE_MS = 30000, PICTURE_MARGINS_PX = 44;
 let state = { ports: [], problems: [], rules: {}, places: {}, boxes: {}, links: [], tiles: [] };
 let zoom = 0; // The scale that the user has chosen, or 0.
 let way = null; // The answer to the URL's question.
+let asked = null; // The latest time that the question was asked: see `ask`.
+let server = {}; // The server's latest status, or nothing while it does not answer.
+let latestDrawing = null;
 let found = null; // The results of the search.
 let selected = ""; // The id of the box whose details are shown.
 
@@ -43,7 +48,8 @@ function latestOnly(path) {
 }
 
 const fetchState = latestOnly("state"), fetchAnswer = latestOnly("why"), fetchFound = latestOnly("search"), fetchPorts = latestOnly("search");
-const showError = error => showStatus("lost", error.message);
+// `fetch` fails with a TypeError if the server does not answer. `follow` reports that.
+const showError = error => error instanceof TypeError || showStatus("lost", error.message);
 
 // Views and the URL
 
@@ -67,37 +73,57 @@ document.addEventListener("click", event => {
   event.preventDefault();
   go(new URL(target.href).searchParams);
 });
-addEventListener("popstate", showUrl);
+addEventListener("popstate", () => {
+  form.reset();
+  showUrl();
+});
 
 // Shows what the URL says. The view of a question is its path, once the answer has come.
 async function showUrl() {
   const question = inUrl(QUESTION), isAsked = question.from && question.to;
-  if (isAsked) for (const name of QUESTION) form[name].value = question[name] ?? "icmp";
+  const wasOnTile = byId("tiles").contains(document.activeElement);
   forget();
+  if (isAsked) {
+    for (const name of QUESTION) form[name].value = question[name] ?? "";
+    clearSearch();
+  }
   if (isAsked && state.number === undefined) refresh().catch(showError);
   if (isAsked && !await ask(question)) return;
   zoom = 0;
-  selected = isAsked ? "" : inUrl(VIEW).box ?? "";
+  selected = inUrl(["selected"]).selected ?? (isAsked ? "" : inUrl(VIEW).box ?? "");
   await refresh().catch(showError);
   byId("tiles").scrollTo(0, 0);
   scrollToFirstBox();
+  if (isAsked && !drawing()?.matches(".answered")) answer.scrollIntoView({ block: "nearest" });
+  if (wasOnTile) (items()[0] ?? byId("tiles").firstChild)?.focus({ preventScroll: true });
 }
 
+const hasPath = () => Boolean(way?.way?.length);
+
 function wantedView() {
-  if (!way?.places.length) return { by: "", ...inUrl(VIEW) };
+  if (!hasPath()) return { by: "", ...inUrl(VIEW) };
   const { from, to } = inUrl(QUESTION), first = way.way[0], last = way.way.at(-1);
   const source = first.kind === "port" ? first.title : from;
-  const destination = last.kind === "port" ? last.title : to;
+  const destination = last.kind === "port" && way.way.length > 1 ? last.title : to;
   return {
     way: way.places.join("\n"),
     back: way.back.join("\n"),
     ends: `${source}\n${destination}`,
     row: way.uuid,
-    stop: way.stop ? verdictOf(way) : "",
+    stop: way.stop,
+    hosts: way.hosts.join("\n"),
+    width: document.querySelector("nav").offsetWidth - PICTURE_MARGINS_PX,
   };
 }
 
+// Draws the wanted view. If a later call replaces this one, it waits for that.
 async function refresh() {
+  let awaited;
+  latestDrawing = draw();
+  while (awaited !== latestDrawing) await (awaited = latestDrawing);
+}
+
+async function draw() {
   const fetched = await fetchState(wantedView());
   if (!fetched) return;
   state = fetched;
@@ -109,8 +135,6 @@ async function refresh() {
   showPlace();
   showChosen();
   markFound();
-  if (!state.connected) showStatus("lost", "no connection to a database; this is the last known state");
-  else showStatus(...(state.live ? ["live", "live"] : ["file", "from a file"]));
 }
 
 // Replaces the links in an element, and keeps the focus at its position.
@@ -130,7 +154,7 @@ function showViews() {
     if (by === state.by) made.setAttribute("aria-current", "true");
     return made;
   }));
-  const { from, to } = inUrl(QUESTION), title = way?.places.length ? `${from} → ${to}` : state.title;
+  const { from, to } = inUrl(QUESTION), title = hasPath() ? `${from} → ${to}` : state.title;
   byId("title").textContent = title;
   byId("notice").textContent = state.notice;
   document.title = title ? `${title} – Network map` : "Network map";
@@ -165,7 +189,7 @@ function showPicture() {
   if (!state.picture) return;
   const image = new DOMParser().parseFromString(state.picture, "image/svg+xml");
   area.append(document.importNode(image.documentElement, true));
-  if (way?.places.length) drawing().classList.add("answered", verdictOf(way));
+  if (hasPath()) drawing().classList.add("answered", verdictOf(way));
   for (const item of items()) {
     item.setAttribute("role", "button");
     item.tabIndex = -1;
@@ -186,7 +210,9 @@ function showLegend() {
 
 function scrollToFirstBox() {
   area.scrollTo(0, 0);
-  (place(selected) ?? items()[0])?.scrollIntoView({ block: "nearest", inline: "center" });
+  const stop = area.querySelector(".stop");
+  if (hasPath()) area.scrollIntoView({ block: "nearest" });
+  (stop ?? place(selected) ?? items()[0])?.scrollIntoView({ block: stop ? "center" : "nearest", inline: "center" });
 }
 
 function showStatus(kind, text) {
@@ -227,8 +253,13 @@ function listed(things, show, count = things.length) {
 function listProblems(section, problems) {
   section.querySelector("ul").replaceChildren(...listed(problems, problem => [
     problem.place ? button(problem.text, () => goTo({ box: problem.place })) : element("p", problem.text),
-    ...(problem.remedy ? [element("pre", problem.remedy)] : []),
+    ...repairOf(problem),
   ]));
+}
+
+function repairOf(problem) {
+  const comments = problem.comments.map(text => styled("soft", element("p", text)));
+  return problem.remedy ? [element("pre", problem.remedy), ...comments] : comments;
 }
 
 // Selects a box. The view changes unless it already shows the whole network and the wanted row.
@@ -246,7 +277,9 @@ async function goTo(view) {
 
 function fitted() {
   const { width, height } = drawing().viewBox.baseVal;
-  return Math.min(MAX_OPENING_SCALE, (area.offsetWidth - 2) / width, (area.offsetHeight - 2) / height);
+  // On a phone, the page grows with a path.
+  const room = hasPath() && matchMedia("(max-width: 800px)").matches ? height : area.offsetHeight - 2;
+  return Math.min(MAX_OPENING_SCALE, (area.offsetWidth - 2) / width, room / height);
 }
 
 // A picture opens fitted to the window, unless its text would then be too small. It scrolls instead.
@@ -290,8 +323,8 @@ function choose(port) {
 }
 
 function showChosen() {
-  const asked = [form.from.value, form.to.value].filter(Boolean);
-  const chosen = state.ports.filter(port => asked.includes(port.ask)).map(port => port.name);
+  const ends = [form.from.value, form.to.value].filter(Boolean);
+  const chosen = state.ports.filter(port => ends.includes(port.ask)).map(port => port.name);
   for (const item of document.querySelectorAll("[data-port]")) item.classList.toggle("chosen", chosen.includes(item.dataset.port));
 }
 
@@ -299,6 +332,8 @@ function showChosen() {
 
 function select(id) {
   selected = id;
+  const parameters = inUrl([...VIEW, ...QUESTION]);
+  history.replaceState(null, "", urlOf(id === (parameters.box ?? "") ? parameters : { ...parameters, selected: id }));
   showPlace();
   showChosen();
   detail.querySelector("h2")?.scrollIntoView({ block: "center" });
@@ -339,7 +374,9 @@ function detailsOf(id) {
     parts.push(list);
   };
   const entry = (title, text) => [element("p", `${title} `, soft(text))];
-  addList("Problems", box.problems, problem => [styled(problem.idle ? "soft" : "mistakes", element("p", problem.text))], true);
+  const described = problem => [styled(problem.idle ? "soft" : "mistakes", element("p", problem.text)), ...repairOf(problem)];
+  addList("Problems", box.problems.filter(problem => !problem.idle), described, true);
+  addList("Rows without effect", box.problems.filter(problem => problem.idle), described, true);
   addList("Ports", state.ports.filter(port => port.places.includes(id)), port => [portButton(port, box)], true);
   addList("Links in this view", state.links.filter(each => each.ends.includes(id)), each => {
     const other = state.boxes[each.ends.find(end => end !== id) ?? id];
@@ -377,6 +414,12 @@ async function showFound() {
   byId("found").replaceChildren(...(found ? [element("h2", `Found: ${found.count}`), element("ul", "", ...list)] : []));
   showTiles();
   markFound();
+}
+
+function clearSearch() {
+  search.value = "";
+  found = null;
+  byId("found").replaceChildren();
 }
 
 function markFound() {
@@ -439,33 +482,83 @@ area.addEventListener("keydown", event => {
 // The question
 
 function forget() {
-  way = null;
+  way = asked = null;
   answer.replaceChildren();
+  clearInvalidFields();
+  showAge();
+}
+
+function clearInvalidFields() {
+  for (const name of QUESTION) form[name].removeAttribute("aria-invalid");
 }
 
 // Returns false if the page has gone on to something else before the answer came.
 async function ask(question) {
-  const url = location.search;
   answer.className = "";
   answer.replaceChildren(element("p", "asking…"));
-  const reply = await fetchAnswer({ ...question, preview: "no" }).catch(() => ({ refused: "The server does not answer." }));
-  if (!reply || url !== location.search) return false;
-  showAnswer(reply, reply.testable);
-  if (reply.testable) testFix(question, reply);
-  return true;
+  if (server.revision === undefined) await poll();
+  return JSON.stringify(question) === JSON.stringify(inUrl(QUESTION)) && update(question);
+}
+
+// Asks, and shows the answer unless it is the same as before. Returns whether it has shown it.
+async function update(question) {
+  const before = asked, start = Date.now(), { revision } = server;
+  const now = asked = { question, revision: before?.revision ?? revision, text: before?.text, next: Infinity };
+  const reply = await fetchAnswer({ ...question, preview: "no" }).catch(() => undefined);
+  if (asked !== now || reply === null) return false;
+  if (!reply) {
+    Object.assign(now, { revision: NaN, earliest: 0, next: 0 });
+    if (!before) showAnswer({ refused: "The server does not answer." });
+    return false;
+  }
+
+  // The hosts and the logical flows follow a change a moment later, which the revision need not show.
+  const maySettle = !before || before.revision !== revision || !reply.certain;
+  const earliest = 2 * Date.now() - start, text = JSON.stringify(reply), isNew = text !== now.text;
+  Object.assign(now, { revision, text, earliest, next: earliest + (maySettle ? SETTLE_MS : MAX_AGE_MS) });
+  if (isNew) showAnswer(reply, reply.testable);
+  if (reply.testable && (isNew || before.revision !== revision)) testFix(now, reply);
+  showAge();
+  return isNew;
 }
 
 // Replaces the answer on the page by one with the effect of its fix.
-async function testFix(question, untested) {
-  const shown = way, reply = await fetchAnswer(question).catch(() => untested);
-  if (reply && way === shown) showAnswer(reply.refused ? untested : reply);
+async function testFix(now, untested) {
+  now.isTesting = true;
+  const reply = await fetchAnswer(now.question).catch(() => untested);
+  now.isTesting = false;
+  if (reply && asked === now) showAnswer(reply.refused ? untested : reply);
+}
+
+// Asks again if the network has changed. The server gets as much rest as the last answer has taken.
+async function keepAnswerCurrent() {
+  if (!asked || asked.next === Infinity || asked.isTesting || !server.connected || !server.live) return;
+  const isDue = Date.now() >= (asked.revision === server.revision ? asked.next : asked.earliest);
+  if (!isDue || !await update(asked.question)) return;
+  await refresh();
+  area.querySelector(".stop")?.scrollIntoView({ block: "nearest", inline: "nearest" });
+}
+
+// Marks an answer that is not known to be current.
+function showAge() {
+  let text = "";
+  if (asked?.text && server.live !== false) {
+    if (!server.connected) text = "This answer may be outdated.";
+    else if (asked.revision !== server.revision) text = "The network has changed. Asking again…";
+  }
+  byId("age").textContent = text;
+  byId("view").classList.toggle("outdated", Boolean(text));
 }
 
 // Shows an answer with the labels of `pyovn why`.
 function showAnswer(reply, isBeingTested = false) {
+  clearInvalidFields();
   if (reply.refused) {
+    const field = form[reply.field], label = field?.labels[0].textContent.trim();
+    field?.setAttribute("aria-invalid", "true");
     answer.className = "no";
-    answer.replaceChildren(element("p", reply.refused));
+    answer.replaceChildren(element("p", label ? `${label}: ${reply.refused}` : reply.refused));
+    way = null;
     return;
   }
   answer.className = verdictOf(reply);
@@ -475,9 +568,9 @@ function showAnswer(reply, isBeingTested = false) {
     const tag = label === "fix" || label === "try" ? "pre" : "p";
     list.append(element("dt", label), element("dd", "", ...texts.map(text => element(tag, text))));
   }
-  const { from, to, traffic } = inUrl(QUESTION), question = soft(`${traffic || "icmp"} from ${from} to ${to}`);
+  const { from, to, traffic } = inUrl(QUESTION), question = soft(`${traffic ?? ""} from ${from} to ${to}`.trim());
   const heading = element("p", "", styled("verdict", element("span", verdict)), question);
-  answer.replaceChildren(heading, styled("sentence", element("p", sentence)), list);
+  answer.replaceChildren(heading, styled("sentence", element("p", sentence)), reply.table ? styled("table", element("pre", reply.table)) : list);
   way = reply;
 }
 
@@ -488,7 +581,8 @@ function verdictOf(reply) {
 
 form.addEventListener("submit", event => {
   event.preventDefault();
-  go({ ...inUrl(VIEW), ...Object.fromEntries(new FormData(form)) });
+  const filled = [...new FormData(form)].filter(([, value]) => value);
+  go({ ...inUrl(VIEW), ...Object.fromEntries(filled) });
 });
 
 async function suggest(input) {
@@ -501,17 +595,35 @@ for (const input of [form.from, form.to]) input.onfocus = input.oninput = () => 
 
 // Changes
 
-function follow() {
-  const events = new EventSource("events");
-  let isLost = false;
-  events.onmessage = event => {
-    if (isLost || Number(event.data) !== state.number) refresh().then(() => found && showFound()).catch(showError);
-    isLost = false;
-  };
-  events.onerror = () => {
-    isLost = true;
-    showStatus("lost", "no connection to the server; this is the last known state");
-  };
+// Fetches the server's status, and shows it.
+async function poll() {
+  try {
+    server = await (await fetch("status", { signal: AbortSignal.timeout(PATIENCE_MS) })).json();
+    if (!server.connected) showStatus("lost", "no connection to a database; this is the last known state");
+    else showStatus(...(server.live ? ["live", "live"] : ["file", "from a file"]));
+  } catch {
+    server = {};
+    // A new server counts its versions from the start.
+    state.number &&= NaN;
+    if (asked?.text) asked.revision = NaN;
+    showStatus("lost", "the server does not answer; this is the last known state");
+  }
+  showAge();
+}
+
+// A tab in the background asks nothing. Neither a slow answer nor a slow picture delays the status.
+async function follow() {
+  let redrawing = null;
+  for (;;) {
+    if (!document.hidden) {
+      await poll();
+      keepAnswerCurrent().catch(showError);
+      if (server.number && server.number !== state.number) {
+        redrawing ??= refresh().then(() => found && showFound()).catch(showError).finally(() => redrawing = null);
+      }
+    }
+    await new Promise(wake => setTimeout(document.onvisibilitychange = wake, POLL_MS));
+  }
 }
 
 showUrl();

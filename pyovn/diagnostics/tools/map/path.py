@@ -11,8 +11,8 @@ from pyovn.diagnostics.tools.map.cards import Card, end_card, hop_card, rules_am
 from pyovn.diagnostics.tools.picture.picture import Element, ShownPort
 
 GAP = 44
-STOPS = {"no": "✕ dropped here", "unknown": "? unknown from here"}
-"""The text in the last box of a path, for each verdict that ends it early."""
+MARKS = {"no": "✕ stops here", "somewhere": "✕ stops here or later", "unknown": "? unknown from here"}
+"""The text in the last card that the traffic is known to reach. `somewhere` is a *no* whose place is not known."""
 
 _ARROWHEAD = (
     '<marker id="arrowhead" viewBox="0 0 10 10" refX="6" refY="5" markerWidth="4.5" markerHeight="4.5" orient="auto">'
@@ -21,49 +21,64 @@ _ARROWHEAD = (
 
 
 class Leg(NamedTuple):
-    """The path of a request or of its reply. An end that is no port is a text, which is empty if it is not known."""
+    """The path of a request or of its reply. An end that is no port is a text."""
 
     source: ShownPort | str
     places: Sequence[Element]
     destination: ShownPort | str
 
 
-def draw_path(request: Leg, back: Sequence[Element], row: str, verdict: str) -> Canvas:
-    """Draw a request, and also its reply if that is lost or takes another path. `row` is the deciding rule's UUID."""
+class Mark(NamedTuple):
+    """The last card that the traffic reaches."""
+
+    verdict: str
+    is_in_reply: bool
+    position: int
+    """0 for the sender of the request or the reply, 1 for its first switch, router or network, and so on."""
+
+
+def draw_path(request: Leg, back: Sequence[Element], row: str, mark: Mark | None, room: int = ROOM) -> Canvas:
+    """Draw a request, and also its reply if that stops or takes another path.
+
+    `row` is the deciding rule's UUID, and `room` the greatest width in pixels.
+    """
     canvas = Canvas()
     canvas.background.append(_ARROWHEAD)
-    stop = STOPS.get(verdict, "")
     is_mirrored = [place.id for place in reversed(back)] == [place.id for place in request.places]
-    if back and (stop or not is_mirrored):
+    shows_reply = mark.is_in_reply if mark else back and not is_mirrored
+    if shows_reply:
         canvas.add_heading("Request")
-        _draw_leg(canvas, request, "", "")
+        _draw_chain(canvas, _cards(request, "", None), room)
         canvas.add_heading("Reply")
-        _draw_leg(canvas, Leg(request.destination, back, request.source), row, stop)
+        _draw_chain(canvas, _cards(Leg(request.destination, back, request.source), row, mark), room)
     else:
-        _draw_leg(canvas, request, row, stop)
+        _draw_chain(canvas, _cards(request, row, mark), room)
     return canvas
 
 
-def _draw_leg(canvas: Canvas, leg: Leg, row: str, stop: str) -> None:
-    if not leg.places:
-        return
+def _cards(leg: Leg, row: str, mark: Mark | None) -> list[Card]:
+    def text_at(position: int) -> str:
+        return MARKS[mark.verdict] if mark and mark.position == position else ""
+
     # Several switches may share the rule. Show it in the last of them.
-    deciding = max((at for at, place in enumerate(leg.places) if rules_among(place, [row])), default=None)
-    cards = [end_card(leg.source)] if leg.source else []
-    for at, place in enumerate(leg.places):
-        own_row = row if at == deciding else ""
-        own_stop = stop if at == len(leg.places) - 1 else ""
-        cards.append(hop_card(place, own_row, own_stop))
-    if leg.destination:
-        cards.append(end_card(leg.destination))
-        if stop:
-            cards[-1].classes.append("unreached")
-    canvas.background += [_arrow(start, end) for start, end in pairwise(_put_chain(canvas, cards))]
+    deciding = max((at for at, place in enumerate(leg.places, 1) if rules_among(place, [row])), default=None)
+    cards = [end_card(leg.source, text_at(0))]
+    for at, place in enumerate(leg.places, 1):
+        cards.append(hop_card(place, row if at == deciding else "", text_at(at)))
+    cards.append(end_card(leg.destination, text_at(len(cards))))
+    if mark:
+        for card in cards[mark.position + 1 :]:
+            card.classes.append("unreached")
+    return cards
 
 
-def _put_chain(canvas: Canvas, cards: Sequence[Card]) -> list[Placed]:
+def _draw_chain(canvas: Canvas, cards: Sequence[Card], room: int) -> None:
+    canvas.background += [_arrow(start, end) for start, end in pairwise(_put_chain(canvas, cards, room))]
+
+
+def _put_chain(canvas: Canvas, cards: Sequence[Card], room: int) -> list[Placed]:
     columns = len(cards)
-    while columns > 1 and sum(_column_widths(cards, columns)) + GAP * (columns - 1) > ROOM:
+    while columns > 1 and sum(_column_widths(cards, columns)) + GAP * (columns - 1) > room:
         columns -= 1
     widths = _column_widths(cards, columns)
     lefts = list(accumulate((width + GAP for width in widths), initial=0))

@@ -1,5 +1,5 @@
-"""The map's search: finds the groups, switches, routers, hosts, ports, ACLs and load balancers that contain all search
-words.
+"""The map's search: finds the groups, switches, routers, hosts, ports, services, ACLs and load balancers that contain
+all search words.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ class _Entry(NamedTuple):
     view: dict[str, str]
     """The parameters of a view that shows the entry."""
     word: str = ""
-    """For a port, the name by which a reachability question refers to it."""
+    """For a port or a service, the name by which a reachability question refers to it."""
     owners: tuple[str, ...] = ()
     """The projects, namespaces and hosts that the entry belongs to, as `KIND TITLE`."""
 
@@ -79,8 +79,13 @@ def _entries(parts: Parts) -> Iterator[_Entry]:
         detail = " ".join((port.switch, *port.addresses[:1]))
         owners = f"project {port.project}", f"namespace {port.namespace}", f"host {port.host}"
         yield _Entry(text, port.title, detail, [switch], {"box": switch, "row": port.name}, port.title, owners)
+    services = dict[str, _Entry]()
     for some in sets.values():
         for rule in some.rules:
             text = f"{some.kind} {some.title} {rule.title} {rule.detail}"
             view = {"box": holders[some.id][0], "row": rule.uuid}
             yield _Entry(text, f"{some.kind} {rule.title}", rule.detail, holders[some.id], view)
+            if rule.service:
+                entry = _Entry(rule.service, rule.service, "", holders[some.id], view, rule.service)
+                services.setdefault(rule.service, entry)
+    yield from services.values()

@@ -45,6 +45,8 @@ class Rule(NamedTuple):
     title: str
     detail: str
     problems: tuple[Fault, ...] = ()
+    service: str = ""
+    """The name by which a question refers to the VIP of a cloud's load balancer."""
 
 
 class RuleSet(NamedTuple):

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 
 from pyovn.catalogue.fault import Fault
+from pyovn.diagnostics.model.clouds.known import service_name
 from pyovn.diagnostics.model.endpoints.directory import Directory
 from pyovn.diagnostics.tools.picture.picture import Rule, RuleKind, RuleSet
 from pyovn.ovsdb.row import Ref
@@ -50,15 +51,15 @@ class Rules:
             "; ".join(f"{vip} → {backends or 'no backends'}" for vip, backends in row.vips.items()) for row in rows
         )
         rules = (
-            self._rule(row.uuid, self._names.shown(nb.LoadBalancer, row.uuid), detail)
+            self._rule(row.uuid, self._names.shown(nb.LoadBalancer, row.uuid), detail, service_name(row.external_ids))
             for row, detail in zip(rows, details)
         )
         return _rule_set(
             f"{holder} load balancers", "load balancer", title, tuple(sorted(rules, key=lambda rule: rule.title))
         )
 
-    def _rule(self, uuid: str, title: str, detail: str) -> Rule:
-        return Rule(uuid, title, detail, tuple(self._faults.get(uuid, ())))
+    def _rule(self, uuid: str, title: str, detail: str, service: str = "") -> Rule:
+        return Rule(uuid, title, detail, tuple(self._faults.get(uuid, ())), service)
 
 
 def _rule_set(ref: str, kind: RuleKind, title: str, rules: tuple[Rule, ...]) -> RuleSet:

@@ -10,7 +10,7 @@ from html import escape
 from itertools import accumulate
 
 from pyovn.catalogue.fault import Fault
-from pyovn.core.printable import printable
+from pyovn.core.printable import legible
 from pyovn.diagnostics.tools.picture.layout import (
     GAP,
     HEAD,
@@ -58,7 +58,7 @@ def svg(drawing: Drawing, style: str = "") -> str:
 
 def attribute(text: str) -> str:
     """Escape text for an XML attribute or element."""
-    return escape(printable(text))
+    return escape(legible(text))
 
 
 def tooltip(*texts: str) -> str:
@@ -69,7 +69,7 @@ def tooltip(*texts: str) -> str:
 
 def cut(text: str, room: float) -> str:
     """Truncate a text to the width of `room` characters."""
-    text = printable(text)
+    text = legible(text)
     if letters(text) <= room:
         return text
     # Characters differ in width, and the ellipsis takes the room of one.

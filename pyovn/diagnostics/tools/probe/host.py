@@ -192,6 +192,9 @@ class ProbeHost(Protocol):
     def meter_drops(self, cookie: int) -> int | None:
         """The packets that the meter of the flows with this cookie has dropped; None if there is no such meter."""
 
+    def policer_drops(self, interface: str) -> int | None:
+        """The packets that the ingress policing of an interface has dropped; None if the switch does not count them."""
+
     def tracked_ports(self, port: str, datapaths: Collection[str]) -> set[int]:
         """The L4 ports and ICMP identifiers of the connections in the conntrack zones of a logical port and of some
         routers.

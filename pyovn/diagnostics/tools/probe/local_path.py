@@ -15,10 +15,12 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
-from pyovn.diagnostics.engine.explain.causes.hosts import tunnels, uplink_hosts
+from pyovn.catalogue.fault import Stop
+from pyovn.diagnostics.engine.explain.causes.hosts import around_tunnels, tunnels, uplink_hosts
 from pyovn.diagnostics.engine.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.engine.explain.path import host_name
 from pyovn.diagnostics.engine.explain.question import Question
+from pyovn.diagnostics.engine.explain.stops import OFF_PATH, at_end, at_step
 from pyovn.diagnostics.engine.reach.values import INPORT, OUTPORT
 from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.endpoints.translations import external_macs
@@ -241,6 +243,25 @@ class LocalPath:
                 if near == self._here:
                     return self._tunnels.get(far)
         return None
+
+    def stop_at(self, departure: Sighting) -> Stop:
+        """The place on the answer's path of a request that was last seen as it left this host."""
+        if self.tunnel_at(departure):
+            return self.before_tunnel()
+        attempt, *others = self.plan.attempts
+        there = attempt.there
+        if others or there is None or not there.arrived or self.later_hosts():
+            return OFF_PATH
+        return at_end(attempt, there)
+
+    def before_tunnel(self) -> Stop:
+        """The place on the answer's path at which the request leaves this host by a tunnel."""
+        attempt, *others = self.plan.attempts
+        if attempt.there and not others:
+            for near, _ in around_tunnels(attempt, attempt.there):
+                if near.host == self._here:
+                    return at_step(attempt, attempt.there, near)
+        return OFF_PATH
 
     def unlearned_next_hop(self) -> UnlearnedHop | None:
         """The next hop whose MAC address a router on this host lacks.

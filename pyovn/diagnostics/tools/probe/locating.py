@@ -4,9 +4,10 @@ hops.
 
 from __future__ import annotations
 
-from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.fault import Fault, Stop
 from pyovn.catalogue.fix import command, line_of
 from pyovn.core.value import replace
+from pyovn.diagnostics.engine.explain.stops import OFF_PATH
 from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.network.addresses import PortAddress, addresses_in
 from pyovn.diagnostics.model.network.errors import CannotCheck
@@ -53,6 +54,19 @@ class Locator:
 
     def lost(self, trial: Trial) -> Outcome:
         """The place at which a small probe or its reply is lost."""
+        outcome = self._cause_of_loss(trial)
+        if outcome.fate is not LOCATED:
+            return outcome
+        return outcome._replace(stop=self._last_sighting(trial))
+
+    def _last_sighting(self, trial: Trial) -> Stop:
+        """The hop at which this host has seen a probe or its reply last."""
+        if trial.replies:
+            return Stop("reply", None)
+        departure = self._path.departure(trial.requests)
+        return self._path.stop_at(departure) if departure else OFF_PATH
+
+    def _cause_of_loss(self, trial: Trial) -> Outcome:
         path = self._path
         departure = path.departure(trial.requests)
         if departure and path.uplink_at(departure) and (contest := path.plan.contested_address):
@@ -351,7 +365,7 @@ class Locator:
         departure = path.departure(trial.requests)
         tunnel = path.tunnel_at(departure) if departure else path.next_tunnel()
         if tunnel and (fault := self._narrow_tunnel(tunnel, trial)):
-            return self._found(fault)
+            return self._found(fault)._replace(stop=path.before_tunnel())
         for link in path.links():
             if fault := _narrow_card(link.uplink, size) or self._narrow_link(link, trial.probe):
                 return self._found(fault)

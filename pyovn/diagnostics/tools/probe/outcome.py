@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from pyovn.catalogue.fault import Fate, Fault, Row, Strength
+from pyovn.catalogue.fault import Fate, Fault, Row, Stop, Strength
 from pyovn.catalogue.fix import Fix, line_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.probe_result import ProbeResult
@@ -49,11 +49,13 @@ class Outcome(NamedTuple):
     """A higher value marks an outcome that locates no loss, but refutes the predicted one."""
     has_not_left: bool = False
     """Whether the packet has left this host by no device. That does not locate a loss, but confirms a known cause."""
+    stop: Stop | None = None
+    """The place on the path at which the packet was seen last."""
 
     @property
     def evidence(self) -> Fault:
         assert self.fate is not None
-        fault = Fault(self.sentence, self.row, fate=self.fate, missing=self.missing)
+        fault = Fault(self.sentence, self.row, fate=self.fate, stop=self.stop, missing=self.missing)
         # The row at which a real packet ends is only a place.
         return fault.with_fix(self.fix) if self.fix else replace(fault, max_strength=Strength.PLACE)
 
@@ -85,7 +87,8 @@ def with_outcome(predicted: Answer, outcome: Outcome, result: ProbeResult) -> An
     else:
         answer = _with_observed_cause(answer, outcome)
     if outcome.way:
-        answer = replace(answer, way=(*answer.way[:1], *outcome.way), back=())
+        way = (*answer.way[:1], *outcome.way)
+        answer = replace(answer, way=way, back=(), stop=Stop("request", len(way) - 1))
 
     advice = list(answer.advice)
     if outcome.missing:
@@ -107,11 +110,11 @@ def _with_known_cause(answer: Answer, reason: Fault, outcome: Outcome) -> Answer
     is_confirmed = reason.strength is Strength.CAUSE and (outcome.fate is LOCATED or outcome.has_not_left)
     fate = LOCATED if is_confirmed else UNLOCATED
     if answer.verdict is UNCONFIRMED:
-        confirmed = replace(reason, row=answer.row or reason.row, remedy=answer.remedy, fate=fate)
+        confirmed = replace(reason, row=answer.row or reason.row, remedy=answer.remedy, fate=fate, stop=outcome.stop)
         answer = _overturned(answer, confirmed)
     elif is_confirmed:
         # The advice of the outcome is for a consequence of this cause.
-        return replace(answer, verdict=NO, missing=())
+        return replace(answer, verdict=NO, missing=(), stop=outcome.stop or answer.stop)
 
     # A cloud's change and a fix that has failed its test are in the advice.
     has_fix = answer.remedy or answer.owner or answer.effect
@@ -154,6 +157,7 @@ def _after_reply(answer: Answer, outcome: Outcome) -> Answer:
     answer = replace(answer, sentence=sentence + outcome.sentence, reason=outcome.evidence)
     if answer.verdict is YES:
         return answer
+    answer = replace(answer, stop=None)
     return replace(
         answer, verdict=YES, row=None, remedy=(), advice=(), owner=(), missing=(), effect="", suggestion=None
     )

@@ -1,4 +1,4 @@
-"""Keeps a probe from blaming a hop for the packets that a QoS rule has dropped.
+"""Keeps a probe from blaming a hop for the packets that a QoS rule or ingress policing has dropped.
 
 A rate limit loses large packets more often than small ones, as a small MTU does. So a loss on a path with such a rule
 counts against another cause only if the rule's meter is on this host, and has dropped nothing during the probe.
@@ -20,16 +20,25 @@ ETHERNET_HEADER = 14
 
 
 class RateLimits:
-    """The rate limits of a probe's path. Create it before the first packet is sent."""
+    """The rate limits of a probe's path. Create it before the first packet is sent.
 
-    def __init__(self, host: ProbeHost, plan: Plan) -> None:
+    A packet that `is_injected` enters the switch behind the policing of its sender.
+    """
+
+    def __init__(self, host: ProbeHost, plan: Plan, *, is_injected: bool) -> None:
         self._host = host
-        limits = (limit for attempt in plan.attempts for leg in attempt.legs for limit in rate_limits(attempt, leg))
+        limits = []
+        for attempt in plan.attempts:
+            for leg in attempt.legs:
+                is_policed = not is_injected or leg is not attempt.there
+                limits += [limit for limit in rate_limits(attempt, leg) if is_policed or not limit.interface]
         self._dropped_before = {limit: self._dropped_by(limit) for limit in dict.fromkeys(limits)}
 
     def _dropped_by(self, limit: RateLimit) -> int | None:
         """The count of a rule's meter; None if the rule applies on another host, or the switch does not tell."""
         with suppress(CannotCheck):
+            if limit.interface:
+                return self._host.policer_drops(limit.interface)
             if limit.host in ("", self._host.name):
                 return self._host.meter_drops(limit.cookie)
         return None
@@ -49,11 +58,11 @@ class RateLimits:
                 return _small_burst(limit, size)
             if before is not None and after is not None:
                 sentence = f"{limit.title} has dropped {after - before} packets during the probe"
-                advice = "ask again when there is less traffic, or raise the rule's rate"
+                advice = "ask again when there is less traffic, or raise that rate"
                 return Outcome(UNLOCATED, sentence, advice=advice, row=_row(limit))
             unread = unread or limit
-        if size and unread:
-            return loss._replace(fate=UNLOCATED, sentence=f"{loss.sentence}, or else {unread.title} drops them")
+        if unread and (size or unread.interface):
+            return loss._replace(fate=UNLOCATED, sentence=f"{loss.sentence}, or else {unread.title} drops the packets")
         return loss
 
 
@@ -63,6 +72,8 @@ def _row(limit: RateLimit) -> Row | None:
 
 def _small_burst(limit: RateLimit, size: int) -> Outcome:
     sentence = f"{limit.title} drops all packets of {size} bytes, because its burst of {limit.burst_kb} kbit is smaller"
+    if limit.interface:
+        return Outcome(LOCATED, sentence, advice=f"raise ingress_policing_burst of the interface {limit.interface}")
     if limit.row is None:
         return Outcome(LOCATED, sentence, advice="raise the rule's burst")
     burst = max(limit.rate_kbps // 10, 80 * (size + ETHERNET_HEADER) // 1000)

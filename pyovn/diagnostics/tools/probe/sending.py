@@ -89,7 +89,7 @@ class Sender:
             if resolving.reply is None:
                 return outcome
         self._probe = dataclasses.replace(self._probe, target=replace(self._probe.target, mac=resolving.reply.mac))
-        limits = RateLimits(self._session.host, self._plan)
+        limits = RateLimits(self._session.host, self._plan, is_injected=True)
         outcome = self._to_target()
         outcome = limits.explain(outcome, self._largest_size)
         self._session.steps.append(

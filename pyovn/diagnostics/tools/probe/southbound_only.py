@@ -84,7 +84,7 @@ def without_rows(question: Question, answer: Answer, *, is_pair: bool) -> Answer
     bare = Answer(answer.source, answer.destination, answer.traffic, "", answer.way, answer.back, verdict=YES)
     sentence = "the logical flows alone do not show that the traffic passes"
     refusals = _refusals(question) if is_pair else []
-    evidence = Fault(refusals[0] if refusals else sentence, fate=lost_if(refusals))
+    evidence = Fault(refusals[0] if refusals else sentence, fate=lost_if(refusals), stop=answer.stop)
     return replace(judged(bare, [evidence]), advice=(ASK_CENTRAL,))
 
 

@@ -36,6 +36,7 @@ from pyovn.diagnostics.tools.probe.local_path import LocalPath
 from pyovn.diagnostics.tools.probe.locating import Locator
 from pyovn.diagnostics.tools.probe.outcome import ANSWERED, LOCATED, UNLOCATED, Outcome, stronger
 from pyovn.diagnostics.tools.probe.packets import NeighborQuery, ReplyKind, mtu_in
+from pyovn.diagnostics.tools.probe.rate_limits import RateLimits
 from pyovn.diagnostics.tools.probe.session import Session, Sighting, Trial
 from pyovn.diagnostics.tools.probe.waiting import PATIENCE_S, SMALL, collect, described, has_returned
 from pyovn.packet import icmp6, tcp
@@ -67,6 +68,7 @@ class Watcher:
 
     def run(self) -> Outcome:
         conversation = self._conversation
+        limits = RateLimits(self._session.host, self._path.plan, is_injected=False)
         sightings = collect(
             self._session, self._path, conversation.patterns(), self._begins, LONGEST_S, kept_bytes=HEADER_BYTES
         )
@@ -76,7 +78,10 @@ class Watcher:
         trials = self._trials(requests, replies)
         self._session.steps.extend(described(self._path, trial, with_addresses=True) for trial in trials)
         failure = self._failure(trials, sightings) or self._stall(requests, replies)
-        return failure or self._unfinished(requests, replies) or self._success(requests, replies)
+        if failure:
+            size = max(each.packet.size for each in (*requests, *replies))
+            return limits.explain(failure, size if size > SMALL else 0)
+        return self._unfinished(requests, replies) or self._success(requests, replies)
 
     # The packets of the conversation
 

@@ -66,5 +66,5 @@ def _condition(network: ReadNetwork, line: TrafficLine) -> str:
     # A sender outside may own any address that no VM has.
     if not line.source or (has_outsiders and not owners(network, line.source)):
         return f"for unusual packets, such as {line.how}"
-    condition = f"if they forge a source address such as {line.source}; port security prevents that"
+    condition = f"if they forge a source address such as {line.source}; port security would prevent that"
     return f"{condition} for VMs" if has_outsiders else condition

@@ -142,7 +142,7 @@ def _apply_until_repaired(original: Answer, copy: Copy) -> _Repair:
 
 def _effect_if_hosts_must_act(original: Answer, with_hosts: Answer) -> str:
     """The copy has no ovn-controller, so it cannot verify a fix to which a host would have to react."""
-    reason = f"with the hosts as they are now, {with_hosts.sentence}"
+    reason = f"the copy has no hosts that could react, and so {with_hosts.sentence}"
     if row := with_hosts.row:
         lacks_binding = row.table == "Logical_Switch_Port" and row.column == "name"
         is_new_port = row.table == "Interface" and not original.way
@@ -176,9 +176,7 @@ def _effect_of_success(after: Answer, assumed: Sequence[str]) -> str:
 def _withhold_fix(found: Answer, effect: str) -> Answer:
     """The answer with advice in place of the commands that have failed their test."""
     commands = " and ".join(f"`{line_of(each)}`" for each in found.remedy)
-    advice = (
-        f"no command has passed the test; decide by its effect whether this is the change that you want: {commands}"
-    )
+    advice = f"no fix has passed the test; read its effect before you try {commands}"
     return replace(found, remedy=(), advice=(*found.advice, advice, *found.guesses), effect=effect)
 
 

@@ -85,23 +85,17 @@ class Connection:
         if len(body) > WORTH_PACKING and self._takes_gzip:
             body = gzip.compress(body, 5, mtime=0)
             more["Content-Encoding"] = "gzip"
-        data = self.begin(response.status, {**fields, **more, "Content-Length": str(len(body))})
-        data += (b"" if self._method == "HEAD" else self.more(body)) + self._h11.send(h11.EndOfMessage())
+        headers = list({**fields, **more, "Content-Length": str(len(body))}.items())
+        reason = HTTPStatus(response.status).phrase
+        data = self._h11.send(h11.Response(status_code=response.status, reason=reason, headers=headers))
+        if self._method != "HEAD":
+            data += self._h11.send(h11.Data(data=body))
+        data += self._h11.send(h11.EndOfMessage())
         if self._h11.our_state is self._h11.their_state is h11.DONE:
             self._h11.start_next_cycle()
             self._method = ""
             self._takes_gzip = False
         return data
-
-    def begin(self, status: int, fields: Mapping[str, str]) -> bytes:
-        """Serialize the status line and header fields of a response."""
-        return self._h11.send(
-            h11.Response(status_code=status, reason=HTTPStatus(status).phrase, headers=list(fields.items()))
-        )
-
-    def more(self, body: bytes) -> bytes:
-        """The next chunk of a streamed response."""
-        return self._h11.send(h11.Data(data=body))
 
     @property
     def is_over(self) -> bool:

@@ -41,7 +41,7 @@ class Stream:
     heard: float
     connection: Connection = field(default_factory=Connection)
     is_waiting: bool = False
-    """Whether a response is pending or unfinished, in which case the idle timeout does not apply."""
+    """Whether a response is pending, in which case the idle timeout does not apply."""
 
 
 class Server(ABC):

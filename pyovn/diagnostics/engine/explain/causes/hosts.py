@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import chain, pairwise
 
-from pyovn.catalogue.fault import Fate, Fault, Row, Strength, lost_if
+from pyovn.catalogue.fault import Fate, Fault, Row, Stop, Strength, lost_if
 from pyovn.catalogue.fix import Blank, Fix, Guess, atom, command, nbctl
 from pyovn.catalogue.hosts import Host, mapping_fix, missing_bridge, unmapped
 from pyovn.catalogue.placement import GATEWAYS, Gateway, half_claimed, is_registered, without_host
@@ -25,6 +25,7 @@ from pyovn.diagnostics.engine.explain.causes.machines import port_faults
 from pyovn.diagnostics.engine.explain.causes.permissions import HIGHEST
 from pyovn.diagnostics.engine.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.engine.explain.question import Question
+from pyovn.diagnostics.engine.explain.stops import at_start, at_step, before_end, stopping
 from pyovn.diagnostics.engine.reach.matches import actions_of
 from pyovn.diagnostics.engine.reach.physical import is_vxlan
 from pyovn.diagnostics.engine.reach.values import HOST, INPORT, OUTPORT
@@ -61,10 +62,18 @@ def host_faults(question: Question, leg: Leg) -> Iterator[Fault]:
         yield from _gateways(question, leg)
         yield from _physical(question, leg)
         checked = tunnels(question, question.there) if question.there and leg is question.back else []
-        for near, far in tunnels(question, leg):
-            if (far, near) not in checked:
-                yield from _tunnel(question, near, far)
+        for near, far in around_tunnels(question, leg):
+            if (far.host, near.host) not in checked:
+                yield from stopping(_before_tunnel(question, leg, near), _tunnel(question, near.host, far.host))
         yield from _large_keys(question, leg)
+
+
+def _before_tunnel(question: Question, leg: Leg, near: TraceStep) -> Stop:
+    """The stop of a packet whose tunnel fails. If its first host is dead, it does not get that far."""
+    host = host_at(question.network, near.host)
+    if host and near.host == _first_host(leg.tables) and witnesses_of_death(question.network, host.name):
+        return at_start(question, leg)
+    return at_step(question, leg, near)
 
 
 def _gateways(question: Question, leg: Leg) -> Iterator[Fault]:
@@ -76,18 +85,34 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Fault]:
     chosen = []
     for step in leg.tables:
         if step.packet[HOST] == ANY_HOST:
-            resident += [network.port(unquote(literal)) for literal in RESIDENT.findall(step.match)]
+            resident += [(network.port(unquote(literal)), step) for literal in RESIDENT.findall(step.match)]
         if step.stage == Stage.LS_IN_L2_LKUP:
-            chosen += [network.port(name) for name in _chosen_ports(step)]
-    outports = [network.port_at(step.packet[OUTPORT]) for step in leg.tables]
+            chosen += [(network.port(name), step) for name in _chosen_ports(step)]
+    outports = [(network.port_at(step.packet[OUTPORT]), step) for step in leg.tables]
 
-    for port in dict.fromkeys((*resident, *chosen, *outports)):
+    first_steps: dict[LogicalPort | None, TraceStep] = {}
+    for port, step in (*resident, *chosen, *outports):
+        first_steps.setdefault(port, step)
+    for port, step in first_steps.items():
         if port is None or port.chassis:
             continue
+        is_resident = (port, step) in resident
+        stop = _on_physical_network(question, leg, step) if is_resident else at_step(question, leg, step)
         if port.kind in GATEWAYS:
-            yield _no_gateway(question, port)
-        elif port in resident and port is not question.goal.port:
-            yield from _unbound_floating_ip(question, port)
+            yield replace(_no_gateway(question, port), stop=stop)
+        elif is_resident and port is not question.goal.port:
+            yield from stopping(stop, _unbound_floating_ip(question, port))
+
+
+def _on_physical_network(question: Question, leg: Leg, step: TraceStep) -> Stop:
+    """The stop of a packet that no host takes from the physical network over which it should get to a step."""
+    stop = at_start(question, leg)
+    for before, after in pairwise(leg.tables):
+        if before is step:
+            break
+        if _enters_from_localnet(question, before, after):
+            stop = at_step(question, leg, before)
+    return stop
 
 
 def _unbound_floating_ip(question: Question, port: LogicalPort) -> Iterator[Fault]:
@@ -193,7 +218,7 @@ def _renamed_member(question: Question, column: Row, hosts: list[Host]) -> tuple
     for member in question.northbound.among(nb.GatewayChassis, "_uuid", row.gateway_chassis):
         for host in hosts:
             if member.name == f"{column.name}-{host.name}" and member.chassis_name != host.name:
-                chassis = Guess(host.name, "HOST", "the row is called after it")
+                chassis = Guess(host.name, "HOST", "the row's name ends with it")
                 return (nbctl("set", "Gateway_Chassis", member.uuid, "chassis_name=" + atom(chassis)),)
     return ()
 
@@ -224,7 +249,7 @@ def _enters_from_localnet(question: Question, before: TraceStep, after: TraceSte
 
 def tunnels(question: Question, leg: Leg) -> list[tuple[int, int]]:
     """The pairs of hosts between which a packet crosses a tunnel."""
-    return [(one.host, other.host) for one, other in _around_tunnels(question, leg)]
+    return [(one.host, other.host) for one, other in around_tunnels(question, leg)]
 
 
 def uplink_hosts(question: Question, leg: Leg) -> Iterator[int]:
@@ -237,7 +262,7 @@ def uplink_hosts(question: Question, leg: Leg) -> Iterator[int]:
         yield leg.tables[-1].host
 
 
-def _around_tunnels(question: Question, leg: Leg) -> Iterator[tuple[TraceStep, TraceStep]]:
+def around_tunnels(question: Question, leg: Leg) -> Iterator[tuple[TraceStep, TraceStep]]:
     """The tables before and after each tunnel that a packet crosses."""
     for before, after in pairwise(leg.tables):
         changes_host = before.host and after.host and before.host != after.host
@@ -248,7 +273,7 @@ def _around_tunnels(question: Question, leg: Leg) -> Iterator[tuple[TraceStep, T
 def _large_keys(question: Question, leg: Leg) -> Iterator[Fault]:
     """Causes for tunnel keys that VXLAN cannot carry."""
     network = question.network
-    for before, after in _around_tunnels(question, leg):
+    for before, after in around_tunnels(question, leg):
         datapath = network.southbound.row(sb.DatapathBinding, after.datapath.uuid)
         port = network.port_at(after.packet[OUTPORT])
         if datapath is None or port is None or not is_vxlan(network, before.host, after.host):
@@ -257,21 +282,24 @@ def _large_keys(question: Question, leg: Leg) -> Iterator[Fault]:
             sb.PortBinding, "logical_port", PortOptions.chassis_redirect_port(port.options) or port.name
         )
         if binding and (fault := large_datapath_key(datapath) or large_port_key(binding, datapath)):
-            yield fault
+            yield replace(fault, stop=at_step(question, leg, before))
 
 
 def _physical(question: Question, leg: Leg) -> Iterator[Fault]:
     """Causes for hosts that lack a bridge mapping where the packet enters from or leaves for a physical network."""
     network = question.network
     if leg.port.kind == "localnet":
-        yield from _without_bridge(question, _first_host(leg.tables), leg.port.datapath)
+        faults = _without_bridge(question, _first_host(leg.tables), leg.port.datapath)
+        yield from stopping(at_start(question, leg), faults)
     for position, (before, after) in enumerate(pairwise(leg.tables), 1):
         if _enters_from_localnet(question, before, after):
             left_switch = before.datapath if network.localnets(before.datapath.uuid) else after.datapath
-            yield from _without_bridge(question, before.host, left_switch.uuid)
-            yield from _without_bridge(question, _first_host(leg.tables[position:]), after.datapath.uuid)
+            on_leaving = _without_bridge(question, before.host, left_switch.uuid)
+            on_entering = _without_bridge(question, _first_host(leg.tables[position:]), after.datapath.uuid)
+            yield from stopping(at_step(question, leg, before), chain(on_leaving, on_entering))
     if leg.arrived and leg.departed and leg.departed.kind == "localnet":
-        yield from _without_bridge(question, leg.tables[-1].host, leg.departed.datapath)
+        faults = _without_bridge(question, leg.tables[-1].host, leg.departed.datapath)
+        yield from stopping(before_end(question, leg), faults)
 
 
 def _first_host(steps: Sequence[TraceStep]) -> int:

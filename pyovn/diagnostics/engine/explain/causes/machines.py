@@ -6,10 +6,10 @@ missing port binding.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 
 from pyovn.catalogue import binding, links, ports
-from pyovn.catalogue.fault import Fate, Fault, Row, lost_if
+from pyovn.catalogue.fault import Fate, Fault, Row, Stop, lost_if
 from pyovn.catalogue.fix import Blank, Guess, command, nbctl
 from pyovn.catalogue.kinds import Kind
 from pyovn.core.value import replace
@@ -17,6 +17,7 @@ from pyovn.diagnostics.engine.explain.absent_hosts import needs_tunnel
 from pyovn.diagnostics.engine.explain.binding_facts import QuestionFacts, address_of_others, as_port, is_plugged_here
 from pyovn.diagnostics.engine.explain.path import host_name
 from pyovn.diagnostics.engine.explain.question import Question
+from pyovn.diagnostics.engine.explain.stops import AT_SENDER, OFF_PATH, at_end, at_step, before_end, stopping
 from pyovn.diagnostics.engine.undecided.duplicates import duplicates_on
 from pyovn.diagnostics.model.clouds.needs import EnablePort, PlugLocalPort
 from pyovn.diagnostics.model.database.ports import LogicalPort
@@ -28,13 +29,39 @@ from pyovn.packet.address_list import parse_address_lists
 from pyovn.schemas import nb, sb
 from pyovn.schemas.vswitch_settings import InterfaceIds
 
+PortCheck = Callable[[Question, LogicalPort, nb.LogicalSwitchPort], Iterator[Fault]]
+
 
 def port_faults(question: Question, port: LogicalPort | None) -> Iterator[Fault]:
     """The faults of the port itself."""
+    return _placed_faults(question, port, {})
+
+
+def sender_faults(question: Question, port: LogicalPort | None) -> Iterator[Fault]:
+    """The faults of the sender's port, with the places at which they stop the traffic."""
+    stops = dict.fromkeys(_UNPLUGGED, AT_SENDER)
+    if port and port.security and question.there and question.there.tables:
+        # Without port security, only the VM itself refuses the reply.
+        stops[wrong_mac] = at_step(question, question.there, question.there.tables[0])
+    for fault in _placed_faults(question, port, stops):
+        # A host that has lost its chassis may be off, or may still forward with its old flows.
+        yield replace(fault, stop=OFF_PATH) if fault.kind is Kind.ABSENT_HOST else fault
+
+
+def receiver_faults(question: Question, port: LogicalPort | None) -> Iterator[Fault]:
+    """The same for the receiver's port."""
+    stops = {}
+    if there := question.there:
+        stops = dict.fromkeys(_UNPLUGGED, before_end(question, there))
+        stops[wrong_mac] = at_end(question, there)
+    return _placed_faults(question, port, stops)
+
+
+def _placed_faults(question: Question, port: LogicalPort | None, stops: Mapping[PortCheck, Stop]) -> Iterator[Fault]:
     row = question.northbound.named(nb.LogicalSwitchPort, port.name) if port else None
     if port is not None and row is not None:
         for check in CHECKS:
-            yield from check(question, port, row)
+            yield from stopping(stops.get(check), check(question, port, row))
 
 
 def _of(row: nb.LogicalSwitchPort, column: str) -> Row:
@@ -189,3 +216,5 @@ def duplicate_addresses(question: Question) -> Iterator[Fault]:
 
 CHECKS = (disabled, missing_type, no_addresses, unbound, unplugged_localport, missing_tag, not_up, wrong_mac)
 """The checks that `port_faults` runs, in order of precedence."""
+_UNPLUGGED: tuple[PortCheck, ...] = (missing_type, unbound, unplugged_localport, missing_tag, not_up)
+"""The checks for the faults with which no host connects the VM to its switch."""

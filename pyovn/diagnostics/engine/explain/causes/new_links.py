@@ -135,4 +135,4 @@ def _expected_addresses(
         yield from ((hop, "DHCP names it as the router") for _, hop in default_routes(row.options))
     for port in network.ports(switch.uuid):
         if port.name in network.guests:
-            yield from ((route.via, "a VM has it as its router") for route in network.guests[port.name].routes)
+            yield from ((route.via, "a VM uses it as its gateway") for route in network.guests[port.name].routes)

@@ -23,7 +23,7 @@ from pyovn.diagnostics.engine.explain.causes.drift import drift_behind
 from pyovn.diagnostics.engine.explain.causes.floating_ips import misplaced_floating_ips
 from pyovn.diagnostics.engine.explain.causes.lost_replies import wrong_source
 from pyovn.diagnostics.engine.explain.causes.mac_bindings import stale_bindings
-from pyovn.diagnostics.engine.explain.causes.machines import port_faults, unbound_external_receiver
+from pyovn.diagnostics.engine.explain.causes.machines import sender_faults, unbound_external_receiver
 from pyovn.diagnostics.engine.explain.causes.outside import decided_elsewhere, unknown_entry
 from pyovn.diagnostics.engine.explain.causes.routes import unused_routes_on_path
 from pyovn.diagnostics.engine.explain.causes.trace import losses
@@ -50,7 +50,7 @@ HOST_TABLES = ("Chassis", "Interface", "Port_Binding", "MAC_Binding")
 def causes(question: Question) -> Iterator[Fault]:
     """Every cause that stops the packet or its reply. The first one is reported as the answer."""
     first_port = question.entry if question.is_from_other_zone else question.start.port
-    yield from port_faults(question, first_port)
+    yield from sender_faults(question, first_port)
     yield from unknown_entry(question)
 
     traced_losses = list(losses(question))
@@ -60,7 +60,7 @@ def causes(question: Question) -> Iterator[Fault]:
 
     first_loss, *later_losses = traced_losses
     if question.needs_cause and (drift := next(drift_behind(question, first_loss), None)):
-        traced_losses = [replace(drift, fate=first_loss.fate, missing=first_loss.missing), *later_losses]
+        traced_losses = [_instead_of(first_loss, drift), *later_losses]
     elif question.needs_cause and not is_forbidden(question, first_loss):
         for cause in deleted_receiver(question):
             yield replace(cause, fate=first_loss.fate)
@@ -85,6 +85,11 @@ def is_of_host(cause: Fault) -> bool:
     if cause.remedy:
         return not northbound_changes(cause.remedy)
     return cause.row is not None and cause.row.table in HOST_TABLES
+
+
+def _instead_of(loss: Fault, cause: Fault) -> Fault:
+    """A better explanation of a loss, with the same effect on the packets."""
+    return replace(cause, fate=loss.fate, stop=loss.stop, missing=loss.missing)
 
 
 def _blame(cause: Fault, fault: Fault) -> Fault:
@@ -168,7 +173,7 @@ def _after_stale_bindings(question: Question, traced_losses: list[Fault]) -> Ite
     for leg in question.legs:
         bindings = list(stale_bindings(question, leg))
         for binding in bindings:
-            yield replace(binding, fate=first_loss.fate, missing=first_loss.missing)
+            yield _instead_of(first_loss, binding)
         if bindings and leg is question.there and not leg.arrived:
             return
     yield from traced_losses

@@ -272,7 +272,7 @@ def without_gateway(question: Question, router: str, switch: str, fact: str) -> 
         return None
     remedy = nbctl("lrp-set-gateway-chassis", ports[0].name, gateway_host(question, switch))
     culprit = Row("Logical_Router_Port", ports[0].name, "gateway_chassis")
-    return Fault(f"{fact}, but no port with a gateway chassis, where it would apply", culprit, (remedy,))
+    return Fault(f"{fact}, but NAT needs a router port with a gateway chassis", culprit, (remedy,))
 
 
 def applied_rule(question: Question, leg: Leg, stage: Stage) -> nb.NAT | None:

@@ -166,7 +166,7 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
         likely -= {route.nexthop for route in static_routes(question, router)}
     if len(likely) != 1:
         return _any_hop(question, leg, router)
-    return Guess(likely.pop(), "NEXTHOP", "the router has no other likely neighbor")
+    return Guess(likely.pop(), "NEXTHOP", "it is the router's only likely next hop")
 
 
 def _nearest_to(question: Question, receiver: LogicalPort, router: Datapath, neighbors: list[_Neighbor]) -> str | None:

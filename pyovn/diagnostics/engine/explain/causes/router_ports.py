@@ -108,7 +108,9 @@ def unlinked(question: Question, port: nb.LogicalRouterPort, switch: Datapath | 
         if peer_of(question, side) is None:
             return dangling(question, side)
     record = Guess(
-        question.record(switch), "SWITCH", f"it has the subnet of {port.name}, but so may another tenant's switch"
+        question.record(switch),
+        "SWITCH",
+        f"it has the subnet of {port.name}, but another tenant may use that subnet too",
     )
     remedy = nbctl("lsp-add-router-port", record, link, port.name, joins=True)
     decided = Row("Logical_Switch", called(switch), "ports", switch.northbound)

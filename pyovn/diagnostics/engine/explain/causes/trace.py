@@ -18,7 +18,7 @@ from pyovn.diagnostics.engine.explain.causes.dropped import dropped
 from pyovn.diagnostics.engine.explain.causes.hosts import host_faults
 from pyovn.diagnostics.engine.explain.causes.lost_replies import blaming_nat
 from pyovn.diagnostics.engine.explain.causes.mac_bindings import contradicted_bindings
-from pyovn.diagnostics.engine.explain.causes.machines import port_faults
+from pyovn.diagnostics.engine.explain.causes.machines import port_faults, receiver_faults
 from pyovn.diagnostics.engine.explain.causes.outside import (
     answered_by_host,
     private_source,
@@ -32,6 +32,7 @@ from pyovn.diagnostics.engine.explain.causes.router_rows import peer_of, sides_o
 from pyovn.diagnostics.engine.explain.causes.uplinks import answered_without_gateway, cut_off_router, disabled_owner
 from pyovn.diagnostics.engine.explain.packet_trace import Leg
 from pyovn.diagnostics.engine.explain.question import Question
+from pyovn.diagnostics.engine.explain.stops import AT_SENDER, at_end, stopping
 from pyovn.diagnostics.engine.reach.values import INPORT, OUTPORT
 from pyovn.diagnostics.model.endpoints.lookup import INTERNET, End
 from pyovn.diagnostics.model.endpoints.translations import is_inside_address
@@ -50,7 +51,7 @@ def losses(question: Question) -> Iterator[Fault]:
     yield from disabled_owner(question)
     yield from cut_off_router(question)
     yield from no_common_path(question)
-    yield from unknown_outside(question)
+    yield from stopping(AT_SENDER, unknown_outside(question))
 
     there = question.there
     if there is not None:
@@ -58,19 +59,20 @@ def losses(question: Question) -> Iterator[Fault]:
             yield from host_faults(question, there)
             yield from shared
             return
-        yield from bypassed(question, there)
+        end_of_request = at_end(question, there)
+        yield from stopping(end_of_request, bypassed(question, there))
         yield from host_faults(question, there)
         if not there.arrived:
             yield from _of_lost_request(question, there)
         elif question.back is None:
             yield from wrong_reply_source(question, there)
         elif there.seen_source == there.seen_destination:
-            yield hairpin(question, there)
+            yield replace(hairpin(question, there), stop=end_of_request)
             return
-        yield from _beyond_request(question, there)
+        yield from stopping(end_of_request, _beyond_request(question, there))
 
     receiver = there.departed if there and there.arrived else question.goal.port
-    yield from port_faults(question, receiver)
+    yield from receiver_faults(question, receiver)
 
     if question.back is not None:
         yield from _of_reply(question, question.back)
@@ -180,7 +182,7 @@ def _no_physical_network(question: Question) -> Iterator[Fault]:
     for switch in physical_ports(network):
         dangling = [side.name for side in sides_of(question, switch) if peer_of(question, side) is None]
         if dangling:
-            reason = f": {some_of(dangling)} should lead to a router, but its router port does not exist"
+            reason = f": {some_of(dangling)} has the type router, but its router port does not exist"
 
     fact = f"no physical network leads to {goal.name}{reason}"
     if question.start != INTERNET:
