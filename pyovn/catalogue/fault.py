@@ -58,7 +58,7 @@ class Stop(Value, frozen=True):
     """The place at which traffic stops."""
 
     direction: Literal["request", "reply"]
-    """The packet that gets no further."""
+    """The packet that gets no further: `request` or `reply`."""
     hop: int | None
     """The last hop that it reaches, as an index into `way` followed by `back`. None if the path does not show it."""
     is_after_handshake: bool = False

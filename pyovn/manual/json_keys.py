@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from enum import StrEnum
 from inspect import getdoc
 from types import NoneType, UnionType
-from typing import get_args, get_origin, get_type_hints
+from typing import Literal, get_args, get_origin, get_type_hints
 
 from pyovn.catalogue.fault import Row, Stop
 from pyovn.catalogue.fix import Fix
@@ -97,6 +97,8 @@ def _type_name(kind: object) -> str:
         return " or ".join(map(_type_name, get_args(kind)))
     if get_origin(kind) in (tuple, list):
         return f"list of {_type_name(get_args(kind)[0])}"
+    if get_origin(kind) is Literal:
+        return _OTHER_TYPES[str]
     assert isinstance(kind, type)
     if isinstance(kind, type) and issubclass(kind, StrEnum):
         return _OTHER_TYPES[str]
