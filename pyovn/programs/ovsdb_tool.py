@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
 from collections.abc import Iterator, Sequence
@@ -50,7 +51,11 @@ def main(argv: Sequence[str] | None = None) -> int:
         given.last("election-timer", ""),
     )
     with _no_wider_than(given.operands[1:]):
-        return run(["help"] if "help" in given else given.operands, invocation, sys.stderr)
+        status = run(["help"] if "help" in given else given.operands, invocation, sys.stderr)
+    if argv is None:
+        # The process ends now. Its last garbage collections would take a tenth of a short command's time.
+        gc.freeze()
+    return status
 
 
 def _start_log(levels: Sequence[str]) -> None:

@@ -200,7 +200,7 @@ feature(
 )
 feature(
     "size/10 ACLs that share a set",
-    acls(lambda shape, n: f"ip4.src == $set && tcp.dst == {shape.first_port + n}"),
+    acls(lambda shape, n: f"ip4.src == $set && tcp.dst == {{{shape.first_port + n}, {shape.first_port + n + 20_000}}}"),
     address_set(size=lambda shape: shape.set_size),
 )
 feature("size addresses of a set", set_members, address_set("ip4.src == $set && tcp.dst == {80, 443}"))
