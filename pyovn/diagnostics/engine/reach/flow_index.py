@@ -233,7 +233,7 @@ class FlowIndex:
 
     def _second_index(self, field: str, port: str) -> FlowIndex:
         if (field, port) not in self._by_address:
-            flows = {flow.uuid: flow for flow in self._filed[field, _EXACT][port]}
+            flows: dict[str, sb.LogicalFlow] = {flow.uuid: flow for flow in self._filed[field, _EXACT][port]}
             self._by_address[field, port] = FlowIndex(flows, address_keys_of)
         return self._by_address[field, port]
 
