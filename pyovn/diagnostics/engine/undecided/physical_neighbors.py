@@ -25,7 +25,6 @@ from pyovn.diagnostics.model.outside.routers import external_gateways, stated_ro
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import RouterOptions
 
 _HOST_INTERNAL = ("169.254.0.0/16", "fd69::/112")
 """The addresses that ovn-kubernetes gives to the gateway bridge of a node. No physical network sees them."""
@@ -43,8 +42,6 @@ def doubtful_neighbors(network: ReadNetwork, journey: Journey) -> Iterator[Fault
                 yield from _unseen_machine(network, journey, step)
         elif router_port := _router_behind(network, step, OUTPORT):
             yield from _floating_next_hop(network, journey, step, router_port)
-            if journey.is_request and network.localnet_at(step.fields[INPORT]):
-                yield from _unannounced_router(network, step, router_port)
 
 
 def _router_behind(network: ReadNetwork, step: Step, field: int) -> LogicalPort | None:
@@ -126,16 +123,3 @@ def _floating_next_hop(network: ReadNetwork, journey: Journey, step: Step, port:
             if not is_within(text_of(number, ipv6=journey.sent.ipv6), rule.external_ip):
                 sentence = f"the next hop {rule.external_ip} is a floating IP, and may not forward the packets"
                 yield doubt(sentence, boxes, fate=Fate.AT_RISK)
-
-
-def _unannounced_router(network: ReadNetwork, step: Step, port: LogicalPort) -> Iterator[Fault]:
-    """The requests from outside for a router that does not announce a new MAC address or a new gateway."""
-    router = network.datapath(port.datapath)
-    for row in network.northbound.where(nb.LogicalRouter, "_uuid", router.northbound, columns="options"):
-        if RouterOptions.disable_garp_rarp(row.options):
-            sentence = (
-                f"router {called(router)} has disable_garp_rarp, so machines outside may still send to its former "
-                "MAC address or gateway"
-            )
-            column = Row("Logical_Router", called(router), "options", row.uuid)
-            yield doubt(sentence, step.boxes, fate=Fate.AT_RISK, row=column)
