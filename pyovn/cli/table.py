@@ -9,6 +9,7 @@ from pyovn.core.json_values import text_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from typing import Any
 
 FORMATS = ("table", "list", "html", "csv", "json")
@@ -49,12 +50,12 @@ class Style:
 
 class Cell:
     """One value in the three formats of --data: string, bare and JSON. A `plain` cell is printed as text even with
-    --data=json.
+    --data=json. The bare form is rarely needed, so it can be given as a function.
     """
 
     __slots__ = ("bare", "json", "plain", "string")
 
-    def __init__(self, string: str, bare: str, json: Any, plain: bool = False) -> None:
+    def __init__(self, string: str, bare: str | Callable[[], str], json: Any, plain: bool = False) -> None:
         self.string = string
         self.bare = bare
         self.json = json
@@ -110,7 +111,9 @@ def cell_text(cell: Cell, style: Style) -> str:
     """A cell in the format of --data."""
     if style.data == "json" and not cell.plain:
         return json_text(cell.json, style.pretty)
-    return cell.bare if style.data == "bare" else cell.string
+    if style.data != "bare":
+        return cell.string
+    return cell.bare if isinstance(cell.bare, str) else cell.bare()
 
 
 def as_list(headings: list[str], rows: list[list[str]], style: Style) -> str:

@@ -26,6 +26,9 @@ if TYPE_CHECKING:
 
 HEAD = Struct(">BBHI")
 MAX_SIZE = 0xFFFF
+LIKELY_TO_FIT = 128
+"""A multipart message with more entries is encoded piece by piece, without an attempt to encode it whole."""
+ENTRIES_AT_ONCE = 16
 _TWO_WORDS = Struct(">II")
 _TWO_SHORTS = Struct(">HH")
 _VENDOR_MESSAGE = 4
@@ -182,19 +185,61 @@ def encode_parts(message: Message, version: int, xid: int, prefer: Collection[st
     A multipart message that exceeds the size limit is split; for that, its entries must be the first attribute of its
     class.
     """
-    try:
-        return [encode(message, version, xid, prefer)]
-    except OpenFlowError as problem:
-        if not hasattr(message, "more") or problem.fault is not Fault.OFPBRC_BAD_LEN:
-            raise
-    name = message.__struct_fields__[0]
-    entries = getattr(message, name)
-    if len(entries) == 1 and len(getattr(entries[0], "buckets", ())) > 1:
-        # A large group becomes several entries with the same id.
-        group = entries[0]
-        half = len(group.buckets) // 2
-        entries = replace(group, buckets=group.buckets[:half]), replace(group, buckets=group.buckets[half:])
-    if len(entries) <= 1:
+    is_multipart = hasattr(message, "more")
+    entries: Any = getattr(message, message.__struct_fields__[0]) if is_multipart else ()
+    if not isinstance(entries, tuple) or len(entries) <= LIKELY_TO_FIT:
+        try:
+            return [encode(message, version, xid, prefer)]
+        except OpenFlowError as problem:
+            if not is_multipart or problem.fault is not Fault.OFPBRC_BAD_LEN:
+                raise
+
+    parts = _Parts(message, lambda part: encode(part, version, xid, prefer))
+    for first in range(0, len(entries), ENTRIES_AT_ONCE):
+        parts.add(entries[first : first + ENTRIES_AT_ONCE])
+    return parts.finish()
+
+
+class _Parts:
+    """Fills the parts of a multipart message with its entries."""
+
+    def __init__(self, message: Message, encode_part: Callable[[Message], bytes]) -> None:
+        self._message = message
+        self._encode_part = encode_part
+        self._head = self._encode((), more=True)
+        self._parts = [bytearray(self._head)]
+
+    def _encode(self, entries: tuple[Any, ...], **flags: bool) -> bytes:
+        name = self._message.__struct_fields__[0]
+        return self._encode_part(replace(self._message, **{name: entries}, **flags))
+
+    def add(self, entries: tuple[Any, ...]) -> None:
+        try:
+            body = self._encode(entries)[len(self._head) :]
+        except OpenFlowError as problem:
+            if problem.fault is not Fault.OFPBRC_BAD_LEN:
+                raise
+            self._add_smaller(entries)
+            return
+        if len(self._parts[-1]) + len(body) <= MAX_SIZE:
+            self._parts[-1] += body
+        elif len(entries) > 1:
+            self._add_smaller(entries)
+        else:
+            self._parts.append(bytearray(self._head + body))
+
+    def _add_smaller(self, entries: tuple[Any, ...]) -> None:
+        if len(entries) > 1:
+            for entry in entries:
+                self.add((entry,))
+            return
+        (entry,) = entries
+        if half := len(getattr(entry, "buckets", ())) // 2:
+            # A large group becomes several entries with the same id.
+            self.add((replace(entry, buckets=entry.buckets[:half]),))
+            self.add((replace(entry, buckets=entry.buckets[half:]),))
+            return
+
         import logging
 
         # A single entry is too large. That happens only to a flow that is dumped in a version with longer actions. Skip
@@ -202,10 +247,13 @@ def encode_parts(message: Message, version: int, xid: int, prefer: Collection[st
         logging.getLogger("ofp_flow").warning(
             "Flow exceeded the maximum flow statistics reply size and was excluded from the response set"
         )
-        return [encode(replace(message, **{name: ()}), version, xid, prefer)]
-    first = replace(message, **{name: entries[: len(entries) // 2], "more": True})
-    rest = replace(message, **{name: entries[len(entries) // 2 :]})
-    return encode_parts(first, version, xid, prefer) + encode_parts(rest, version, xid, prefer)
+
+    def finish(self) -> list[bytes]:
+        """The parts. The last one has the message's own `more` flag."""
+        self._parts[-1][: len(self._head)] = self._encode(())
+        for part in self._parts:
+            part[2:4] = len(part).to_bytes(2)
+        return list(map(bytes, self._parts))
 
 
 def multipart_request_type(version: int) -> int:

@@ -4,6 +4,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -15,13 +17,14 @@ from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.match import ANY, Match
 from pyovn.openflow.message import OF10, OF13, OF15, Message
 from pyovn.openflow.message_codec import decode, encode
-from pyovn.openflow.message_registry import FORMS, Printing, find_form
+from pyovn.openflow.message_registry import FORMS, Printing, encode_parts, find_form
 from pyovn.openflow.text.action_text import format_actions, parse_actions
 from pyovn.openflow.text.message_text import format_bytes
 from tests.openflow.sample_messages import (
     CASES,
 )
 from tests.openflow.samples import ACTIONS, RECORDED, matches
+from tests.work import calls_of
 
 
 def check(message: Message, version: int) -> bytes:
@@ -100,3 +103,17 @@ def test_set_field_of_arp_op_becomes_a_load_of_the_whole_field() -> None:
     """Only 8 of arp_op's 16 bits are usable, but Open vSwitch 3.7 prints a load of the whole field in OpenFlow 1.0."""
     actions = parse_actions("set_field:2->arp_op")
     assert format_actions(decode_actions(encode_actions(actions, 1), 1)) == "load:0x2->NXM_OF_ARP_OP[]"
+
+
+def test_long_multipart_reply_is_encoded_once_and_fills_its_parts() -> None:
+    def reply(count: int) -> m.GroupDescReply:
+        buckets = tuple(m.Bucket((Output(port),), bucket_id=port) for port in range(1, 11))
+        return m.GroupDescReply(tuple(m.GroupDesc(number, m.GroupType.ALL, buckets) for number in range(count)))
+
+    parts = encode_parts(reply(1000), OF15, 7)
+    decoded = [decode(part)[2] for part in parts]
+    assert [each.more for each in decoded] == [True] * (len(parts) - 1) + [False]
+    assert sum((each.groups for each in decoded), ()) == reply(1000).groups
+    assert len(parts) > 3 and min(map(len, parts[:-1])) > 65_000
+    few, many = (calls_of(partial(encode_parts, reply(count), OF15, 7)) for count in (200, 1000))
+    assert many <= 5.5 * few

@@ -27,7 +27,7 @@ def text(column: Column, value: Any) -> str:
 
 def cell(column: Column, value: Any, json: Any) -> Cell:
     """A value and its JSON as a cell of a table."""
-    return Cell(text(column, value), format_bare(column.type, _sorted(value)), json)
+    return Cell(text(column, value), lambda: format_bare(column.type, _sorted(value)), json)
 
 
 def _sorted(value: Any) -> Any:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.core.caches import text_cache
 from pyovn.packet.address import parse_mac
 from pyovn.packet.address_list import parse_host, parse_prefix
 
@@ -17,6 +18,7 @@ def normal_address(text: str) -> str | None:
     return None if found is None else str(found)
 
 
+@text_cache(4096)
 def normal_prefix(text: str) -> str | None:
     """The canonical form of a prefix, without host bits, and without a length for a single address. None if the text is
     invalid.
