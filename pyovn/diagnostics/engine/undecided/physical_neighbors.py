@@ -15,8 +15,8 @@ from pyovn.diagnostics.engine.reach.steps import is_gateway_port
 from pyovn.diagnostics.engine.reach.values import INPORT, OUTPORT, cases
 from pyovn.diagnostics.engine.reach.walk import Step
 from pyovn.diagnostics.model.database.ports import LogicalPort
-from pyovn.diagnostics.model.endpoints.lookup import owners
-from pyovn.diagnostics.model.endpoints.translations import translating
+from pyovn.diagnostics.model.endpoints.lookup import End, owners
+from pyovn.diagnostics.model.endpoints.translations import is_inside_address
 from pyovn.diagnostics.model.network.addresses import is_within, macs_in, text_of
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.model.network.words import called
@@ -69,7 +69,7 @@ def _unseen_machine(network: ReadNetwork, journey: Journey, step: Step) -> Itera
         if address in gateways or not any(is_within(address, subnet) for subnet in subnets):
             continue
         missing = missing_place(network, address)
-        is_of_ovn = owners(network, address) or translating(network, address)
+        is_of_ovn = owners(network, address) or is_inside_address(network, End(address, address, None, (address,)))
         if missing and not is_of_ovn and not _learned_macs(network, switch, address):
             sentence = (
                 f"no port, floating IP or VIP has {address}, and no router has seen it; "
