@@ -12,9 +12,6 @@ from support.wide import features
 from support.wide.shapes import Shape, acl, insert, mac, mutate
 from support.wide.site import Group, Site
 
-AT_ONCE = 25
-"""Upstream's dummy devices and its controller queue only few packets."""
-
 
 def set_up(site: Site, shape: Shape) -> None:
     features.set_up(site, shape)
@@ -63,9 +60,7 @@ def replies(title: str, frame: Callable[[Shape, int], bytes]) -> None:
         frames = [frame(shape, n).hex() for n in range(shape.size)]
         before = sent_to_vm(site)
         with site.timed("", "ovn-controller", "ovs-vswitchd") as step:
-            for first in range(0, len(frames), AT_ONCE):
-                site.appctl("netdev-dummy/receive", "vm0", *frames[first : first + AT_ONCE])
-                site.settle(turns=1, turn_s=0.002)
+            site.receive("vm0", frames)
         step.outcome = sent_to_vm(site) - before
 
 

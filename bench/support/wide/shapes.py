@@ -112,7 +112,12 @@ def acl(called: str, match: str, action: str = "allow-related", priority: int = 
 def subnet(number: int, vms: dict[int, str]) -> Operations:
     """The switch swNUMBER with DHCP and the VMs of these numbers and addresses, and its router port `rsNUMBER`."""
     network = number * 256
-    options = {"server_id": ip(network + 1), "server_mac": mac(number, 2), "lease_time": "3600"}
+    options = {
+        "server_id": ip(network + 1),
+        "router": ip(network + 1),
+        "server_mac": mac(number, 2),
+        "lease_time": "3600",
+    }
     rows = [insert("DHCP_Options", f"dhcp{number}", cidr=f"{ip(network)}/24", options=options)]
     for vm, address in vms.items():
         columns = dict.fromkeys(("addresses", "port_security"), f"{mac(vm)} {address}")

@@ -25,6 +25,8 @@ from pyovn.schemas.__main__ import write
 from support.wide.shapes import Operations, Shape
 
 PATIENCE_S = 600
+AT_ONCE = 25
+"""Upstream's dummy devices and its controller queue only few packets."""
 COMMAND = "command"
 """The name under which the time of all commands of a step is recorded. Daemons have their own names."""
 
@@ -146,6 +148,12 @@ class Site:
     def appctl(self, *words: str) -> str:
         """Send a management command to the switch, without the cost of a process."""
         return str(self.clients["ovs-vswitchd"].call(words[0], list(words[1:]), PATIENCE_S))
+
+    def receive(self, port: str, frames: Sequence[str]) -> None:
+        """Let a dummy device receive frames, which are given in hexadecimal."""
+        for first in range(0, len(frames), AT_ONCE):
+            self.appctl("netdev-dummy/receive", port, *frames[first : first + AT_ONCE])
+            self.settle(turns=1, turn_s=0.002)
 
     # Measuring
 

@@ -12,9 +12,9 @@ from pyovn.openflow.message import BarrierRequest, Hello, PacketOut, SetConfig
 from pyovn.openflow.message_codec import encode
 from pyovn.openflow.ports import CONTROLLER
 from pyovn.openflow.versions import OF13
-from support.wide.replies import AT_ONCE, udp
+from support.wide.replies import udp
 from support.wide.shapes import Shape, mac
-from support.wide.site import COMMAND, PATIENCE_S, Group, Site
+from support.wide.site import AT_ONCE, COMMAND, PATIENCE_S, Group, Site
 
 SWITCH = "ovs-vswitchd"
 OFCTL = "ovs-ofctl -O OpenFlow14"
@@ -140,12 +140,13 @@ packet_outs("packet-outs that return as packet-ins", (Output(CONTROLLER, 0xFFFF)
 def megaflows(site: Site, shape: Shape) -> None:
     site.run(f"{OFCTL} add-flow br0 ip,actions=move:ip_dst->reg0,output:2")
     frames = [udp("10.0.0.1", shape.scattered(n, 11), (1, 2)).hex() for n in range(10 * shape.size)]
-    with site.timed("install", SWITCH):
-        for first in range(0, len(frames), AT_ONCE):
-            site.appctl("netdev-dummy/receive", "p1", *frames[first : first + AT_ONCE])
-    with site.timed("dump", SWITCH):
-        site.appctl("dpctl/dump-flows")
-    with site.timed("delete their flow", SWITCH):
+    site.appctl("revalidator/purge")
+    with site.timed("install", SWITCH) as install:
+        site.receive("p1", frames)
+    with site.timed("dump", SWITCH) as dump:
+        count = site.appctl("dpctl/dump-flows").count("actions:2")
+    with site.timed("delete their flow", SWITCH) as deletion:
         site.run(f"{OFCTL} del-flows br0")
         site.appctl("revalidator/wait")
+    install.outcome = dump.outcome = deletion.outcome = count
     site.appctl("revalidator/purge")

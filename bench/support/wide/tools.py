@@ -9,6 +9,10 @@ from support.wide.site import Group, Site
 def set_up(site: Site, shape: Shape) -> None:
     site.start_central()
     site.commit(campus(shape), "sb_cfg")
+    bindings = "".join(f" -- lsp-bind {port} h1" for port in ("vm0", "vm1", "cr-r-ext"))
+    site.run(f"ovn-sbctl chassis-add h1 geneve 127.0.0.1 {bindings}")
+    site.run("ovn-sbctl set Chassis h1 other_config:ovn-bridge-mappings=public:br-ex")
+    site.commit([], "sb_cfg")
     site.write("must", [f"must team1 team0 tcp/{shape.first_port}"])
     site.write("never-any", ["never any team0 tcp/22"])
     site.write("never-internet", ["never internet all tcp/22"])
