@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from pyovn.controller.ofctrl.desired import Content, Desired, _merged, content_of, take_changed, update
+from pyovn.controller.ofctrl.desired import Content, Desired, content_of, take_changed, update
 from pyovn.controller.rule import Rule, RuleKey, place_of, resubmit
+from pyovn.core.caches import clear_caches
 from pyovn.openflow.action import Actions, Conjunction
 from pyovn.openflow.match import Match
 from tests.work import lines_run
@@ -74,7 +75,7 @@ def test_flow_desired_by_two_rows_stays_until_both_are_removed() -> None:
 
 def test_one_more_acl_on_a_shared_address_set_sorts_its_conjunctions_once() -> None:
     def cost(addresses: int, acls: int) -> int:
-        _merged.cache_clear()
+        clear_caches()
         matches = [Match.of({"reg0": address}) for address in range(addresses)]
         desired = Desired()
         update(desired, [Rule(8, 100, match, (Conjunction(n, 1, 2),)) for n in range(acls) for match in matches], ())

@@ -18,12 +18,12 @@ So a flow that is removed and added again between two updates causes no message.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator
-from functools import lru_cache
 from operator import attrgetter
 
 from msgspec import Struct, field
 
 from pyovn.controller.rule import Rule, RuleKey
+from pyovn.core.caches import clearable_cache
 from pyovn.core.value import Value
 from pyovn.openflow.action import Actions, Conjunction
 
@@ -171,7 +171,7 @@ def combine(rules: Collection[Rule]) -> Content:
     return Content(winner.actions, winner.cookie)
 
 
-@lru_cache(maxsize=16)
+@clearable_cache(16)
 def _merged(action_lists: tuple[Actions, ...]) -> Actions | None:
     """The `conjunction` actions of several flows, in a fixed order. None if one of the flows is an ordinary one.
 
