@@ -1,12 +1,13 @@
-"""Measure the outage when a gateway yields its routers: after a lost carrier, after a silent next hop, and in a drain.
+"""Measure the outage when routers move to their standby: after each kind of failure, in a drain, and in its end.
 
-    python bench/failover.py [--of NAME] [--rounds N] [ROUTERS]
+    python bench/failover.py [--of NAME] [--rounds N] [--fault NAME] [ROUTERS]
 
-It needs root, and runs two gateways and a compute host in network namespaces, with BFD's default timing. If
-`PYOVN_REFERENCE` names upstream's directory, a second run has upstream's daemons, apart from the gateways'
-ovn-controller. An outage is the longest time between two answers of a UDP flow, which asks every 20 ms, through any of
-up to four routers. The two directions are measured separately, because outbound packets also show the physical network
-where the router is now. The standby's CPU time also includes the work after the outage, such as repeated GARPs.
+It needs root, and runs two gateways and a compute host in network namespaces, with default settings. If
+`PYOVN_REFERENCE` names upstream's directory, a second run has upstream's daemons, which react only to a power failure.
+An outage is the longest time between two answers of a UDP flow, which asks every 20 ms, through any of up to four
+routers, including the first and the last. The two directions are measured separately, because outbound packets also
+show the physical network where the router is now. The standby's CPU time also includes the work after the outage,
+such as repeated GARPs.
 """
 
 from __future__ import annotations
@@ -14,26 +15,30 @@ from __future__ import annotations
 import argparse
 import os
 import random
+import re
 import statistics
 import sys
 import time
 from collections import defaultdict
 from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack, closing
+from itertools import product
 from pathlib import Path
 from typing import NamedTuple
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from host import cpu_s
+from interconnect import memory_mb
 
 from tests.clouds.probes import Stream
 from tests.clouds.site import UPLINK
-from tests.integration.gateways import DRAIN, FAILOVER, PROBE, Gateways, next_hop, replace_controller, running_gateways
+from tests.integration.gateways import DRAIN, Gateways, running_gateways
 from tests.integration.needs import missing
 
 INTERVAL_S = 0.02
 VMS = 4
+DAEMONS = ("ovn-controller", "ovs-vswitchd")
 CALM_S = 5
 """The wait before each fault. It also keeps the losses of the carrier so far apart that the link does not count as
 flapping, which would be noticed sooner.
@@ -44,20 +49,15 @@ HELD_S = 6
 
 class Fault(NamedTuple):
     name: str
-    settings: dict[str, str]
     cause: Callable[[Gateways], AbstractContextManager[None]]
 
 
-class Move(NamedTuple):
-    outage_s: float
-    standby_cpu_s: float
-
-
-FAULTS = (
-    Fault("Lost carrier", {FAILOVER: "true"}, lambda net: net.fabric.cut_off(net.first, "public")),
-    Fault("Silent next hop", {PROBE: next_hop(4)}, lambda net: net.fabric.wrong_vlan(net.first, "public")),
-    Fault("Drain", {}, lambda net: net.first.configured(DRAIN, "true")),
-)
+FAULTS = {
+    "power": Fault("Power failure", lambda net: net.fabric.cut_off(net.first)),
+    "carrier": Fault("Lost carrier", lambda net: net.fabric.cut_off(net.first, "public")),
+    "next-hop": Fault("Silent next hop", lambda net: net.fabric.wrong_vlan(net.first, "public")),
+    "drain": Fault("Drain", lambda net: net.first.configured(DRAIN, "true")),
+}
 
 
 def streams_of(net: Gateways, direction: str) -> list[Stream]:
@@ -67,13 +67,18 @@ def streams_of(net: Gateways, direction: str) -> list[Stream]:
 
 
 def standby_cpu_s(net: Gateways) -> float:
-    return sum(cpu_s(net.standby.pid_of(daemon)) for daemon in ("ovn-controller", "ovs-vswitchd"))
+    return sum(cpu_s(net.standby.pid_of(daemon)) for daemon in DAEMONS)
 
 
-def suffer(net: Gateways, fault: Fault, direction: str) -> Move:
+def longest_silence_s(streams: list[Stream], since: float) -> float:
+    for stream in streams:
+        stream.await_answer()
+    return max(stream.longest_silence_s(since) for stream in streams)
+
+
+def suffer(net: Gateways, fault: Fault, direction: str) -> dict[str, float]:
     """Cause a fault, and bring the first gateway back afterwards."""
-    for key, value in fault.settings.items():
-        net.configure(key, value)
+    figures = {}
     with ExitStack() as stack:
         streams = [stack.enter_context(closing(stream)) for stream in streams_of(net, direction)]
         # The fault may come at any time between two probes.
@@ -83,36 +88,39 @@ def suffer(net: Gateways, fault: Fault, direction: str) -> Move:
         with fault.cause(net):
             time.sleep(HELD_S)
             net.await_claims_by(net.standby)
-            for stream in streams:
-                stream.await_answer()
-            outage_s = max(stream.longest_silence_s(began) for stream in streams)
-            move = Move(outage_s, standby_cpu_s(net) - cpu_before_s)
+            figures[f"{fault.name}, {direction}"] = longest_silence_s(streams, began)
+            figures["Standby's CPU time"] = standby_cpu_s(net) - cpu_before_s
+            ended = time.monotonic()
+        if fault is FAULTS["drain"]:
+            time.sleep(HELD_S)
+            net.await_claims_by(net.first)
+            figures[f"Return, {direction}"] = longest_silence_s(streams, ended)
+    net.bring_back()
+    return figures
 
-    # Without its settings, the gateway returns at once.
-    for key in fault.settings:
-        net.configure(key, None)
-    net.await_service_by(net.first)
-    return move
+
+def size_of_standby(net: Gateways) -> str:
+    flows = re.search(r"flow_count=(\d+)", net.standby.sh("ovs-ofctl dump-aggregate br-int"))
+    assert flows is not None
+    megabytes = sum(memory_mb(net.standby.pid_of(daemon)) for daemon in DAEMONS)
+    return f"{flows[1]} flows and {megabytes} MB"
 
 
-def measure(upstream: Path | None, count: int, rounds: int) -> dict[str, list[float]]:
+def measure(upstream: Path | None, count: int, rounds: int, faults: list[Fault]) -> None:
     figures = defaultdict(list)
     with running_gateways(upstream) as net:
-        for gateway in net.gateways if upstream else ():
-            replace_controller(gateway)
         routers = net.add_routers(count)
         for number in sorted({step * (count - 1) // (VMS - 1) for step in range(VMS)}):
             net.boot(routers[number])
         net.central.sync()
         net.await_sessions()
         net.await_service_by(net.first)
-        for _ in range(rounds):
-            for direction in ("inbound", "outbound"):
-                for fault in FAULTS:
-                    move = suffer(net, fault, direction)
-                    figures[f"{fault.name}, {direction}"].append(move.outage_s)
-                    figures["Standby's CPU time"].append(move.standby_cpu_s)
-    return figures
+        print(f"  The standby has {size_of_standby(net)}.", flush=True)
+        for _, direction, fault in product(range(rounds), ("inbound", "outbound"), faults):
+            for title, seconds in suffer(net, fault, direction).items():
+                figures[title].append(seconds)
+    for title, seconds in sorted(figures.items()):
+        print(f"  {title:28}{statistics.median(seconds):5.2f} ({min(seconds):.2f}-{max(seconds):.2f})", flush=True)
 
 
 def main() -> None:
@@ -120,6 +128,7 @@ def main() -> None:
     parser.add_argument("routers", type=int, nargs="?", default=1)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--of", choices=("pyovn", "upstream"), help="measure only among these daemons")
+    parser.add_argument("--fault", action="append", choices=FAULTS, help="measure only this; may be repeated")
     options = parser.parse_args()
     if reason := missing("ip", "ethtool"):
         print(f"skipped: this benchmark {reason}")
@@ -134,8 +143,8 @@ def main() -> None:
         if options.of not in (None, name):
             continue
         print(f"Routers: {options.routers}. Seconds among {name}'s daemons, as median and range:", flush=True)
-        for title, seconds in sorted(measure(upstream, options.routers, options.rounds).items()):
-            print(f"  {title:28}{statistics.median(seconds):5.2f} ({min(seconds):.2f}-{max(seconds):.2f})", flush=True)
+        faults = [FAULTS["power"]] if upstream else [FAULTS[name] for name in options.fault or FAULTS]
+        measure(upstream, options.routers, options.rounds, faults)
 
 
 if __name__ == "__main__":

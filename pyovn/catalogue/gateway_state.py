@@ -46,6 +46,7 @@ class CopyingState(msgspec.Struct, frozen=True, kw_only=True):
 class GatewayState(msgspec.Struct, frozen=True, kw_only=True):
     is_drained: bool
     is_yielding: bool
+    """Whether the gateway has yielded all its ports, as in a drain."""
     is_blocked: bool
     """Whether the gateway is drained or has lost an uplink, and does not yield."""
     has_database: bool
@@ -58,6 +59,12 @@ class GatewayState(msgspec.Struct, frozen=True, kw_only=True):
     """The ports that have left this host or come to it, and that their new gateway has not claimed yet."""
     vm_ports: int
     copying: CopyingState | None = None
+    has_handed_over: bool = False
+    """Whether the gateway has yielded the ports of a physical network, because that has failed."""
+
+    @property
+    def yields_ports(self) -> bool:
+        return self.is_yielding or self.has_handed_over
 
 
 def encode(state: GatewayState) -> str:

@@ -45,7 +45,7 @@ def _undrain(system: System, timeout_s: int) -> Outcome:
             break
     if state.is_drained or not state.has_flows:
         return Outcome(UNFINISHED, state, ["ovn-controller has not followed the setting yet. Run `pyovn doctor`."])
-    if state.is_yielding:
+    if state.yields_ports:
         reasons = [finding.sentence for finding in state.findings]
         return Outcome(UNFINISHED, state, [*reasons, "The drain is over, but this gateway still yields."])
 

@@ -30,8 +30,8 @@ from pyovn.controller.facts import (
     Namesake,
     SwitchAway,
 )
+from pyovn.controller.gateway.next_hops import MAX_NEXT_HOPS, parse_next_hop
 from pyovn.controller.gateway.report import Trouble, copying_findings, findings
-from pyovn.controller.gateway.settings import MAX_NEXT_HOPS, parse_next_hop
 from pyovn.controller.host.chassis import chassis_ref, holder_of, own_encapsulations, private_ref, set_keys
 from pyovn.controller.host.encaps import common_type, is_neighbor
 from pyovn.controller.host.interfaces import interface_of, ofport, wanted_version

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.controller.binding.duties import PARTNERS
+from pyovn.controller.binding.hot_standby import READING_TABLES
+from pyovn.controller.binding.standby_bits import reload_rules
 from pyovn.controller.copying.copier import stream_rules
 from pyovn.controller.evpn.flows import broadcast_rules, ip_rules, mac_rules, vtep_rules
 from pyovn.controller.evpn.vteps import IPS, MACS, REACHABLE, VTEPS
@@ -23,6 +25,7 @@ from pyovn.controller.physical.neighbors import fdb_rules, mac_binding_rules, st
 from pyovn.controller.physical.network_functions import FUNCTIONS, function_rules
 from pyovn.controller.physical.port_security import port_security_rules
 from pyovn.controller.physical.ports import is_localnet, port_rules
+from pyovn.controller.physical.redirect import REDIRECTS, redirect_rules, undelivered_rules
 from pyovn.controller.physical.tunnels import arrival_rules
 from pyovn.controller.physical.zones import remote_zone_input_rules, remote_zone_output_rules
 from pyovn.controller.rule import Rule
@@ -40,6 +43,9 @@ _SINGLE = bag(
     (TUNNEL_PORTS, remote_zone_input_rules),
     (Process, remote_zone_output_rules),
     (sb.PortBinding, port_rules),
+    (REDIRECTS, redirect_rules),
+    (TUNNEL_PORTS, undelivered_rules),
+    (READING_TABLES, reload_rules),
     (SHARED, activation_rules),
     (ON_SEVERAL, multichassis_rules),
     (FUNCTIONS, function_rules),

@@ -32,6 +32,7 @@ class LogicalFlag(IntFlag):
 FLAGS = "reg10"
 DNAT_ZONE = "reg11"
 SNAT_ZONE = "reg12"
+"""The lower 16 bits of these two hold conntrack zones. A gateway uses the others for its hot standby."""
 PORT_ZONE = "reg13"
 """The lower 16 bits hold the port's conntrack zone, and the upper 16 bits the index of its tunnel address."""
 TUNNEL_PORT = "reg5"

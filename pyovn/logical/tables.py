@@ -44,6 +44,10 @@ class Table(IntEnum):
     CT_ORIG_PROTO_LOAD = 86
     GET_REMOTE_FDB = 87
     LEARN_REMOTE_FDB = 88
+    LOAD_RESIDENCE = 120
+    RELAY = 121
+    RELAY_TO_STANDBY = 122
+    """These three tables are pyovn's own, and only gateways use them."""
     MORE_INGRESS = 128
     MORE_EGRESS = 192
 

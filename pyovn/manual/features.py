@@ -128,6 +128,10 @@ LIMITS = (
     Paragraph("""A gateway does not yield to one that has a failed uplink which works here, a bridge without a card
         where this gateway has one, or a broken tunnel to a host that this gateway reaches. Nor is it drained to one
         that has lost the southbound database while this gateway still has it."""),
+    Paragraph("""A standby installs a port's flows only when it takes over, if it is an external port or has
+        `redirect-type=bridged`. So it does for some routers if more than 30 pairs of a gateway and a set of physical
+        networks come before it in their groups, counting itself."""),
+    Paragraph("""A veth in a Linux bridge counts as a guest's port, and not as a NIC."""),
     Paragraph("""A gateway whose `ovn-controller` has restarted without the southbound database neither yields nor
         returns."""),
     Paragraph("""Connections that begin while two gateways are both active, as during a partition, can break."""),
@@ -137,7 +141,7 @@ LIMITS = (
         the hardware type of IEEE 802, which systemd-networkd does not take for a conflict with its address. Only Linux
         has been tested as the next hop."""),
     Paragraph("""If the next gateway's `ovn-controller` stops in the middle of a takeover, the ports return 30 seconds
-        after its last answer."""),
+        after its last answer in a drain, and otherwise after two minutes."""),
     Paragraph("""A router's connections are not copied if its ports are active on different gateways, or if it
         shares a conntrack zone (`snat-ct-zone`)."""),
     Paragraph("""A TCP connection that ends just before a move can stay in the new gateway's table until its timeout.

@@ -7,6 +7,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pyovn.command_io.ending import entry_point
+from pyovn.controller.gateway import uplinks
 from pyovn.ovsdb.bulk import gc_paused
 
 # Collections would take a fifth of the imports' time, and find no garbage.
@@ -32,6 +33,12 @@ def _route_tables() -> Tables[routing.Table]:
     return RouteTables()
 
 
+def _linux_bridges() -> Tables[str]:
+    from pyovn.controller.kernel.linux_bridges import LinuxBridges
+
+    return LinuxBridges()
+
+
 def _neighbor_tables() -> Tables[neighbors.Table]:
     from pyovn.controller.kernel.neighbor_tables import NeighborTables
 
@@ -54,6 +61,7 @@ def setup(process: Process) -> None:
     kernel_tasks = (
         KernelTask(process.loop, machine, routing.TABLES, routing.KernelTable, _route_tables),
         KernelTask(process.loop, machine, neighbors.TABLES, neighbors.Neighbor, _neighbor_tables),
+        KernelTask(process.loop, machine, uplinks.CARD_NAMES, uplinks.DeadBridge, _linux_bridges),
     )
     for task in kernel_tasks:
         process.loop.add(task)

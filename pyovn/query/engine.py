@@ -520,6 +520,19 @@ class Engine:
             self._live(declared)
         self._settle_all(declared.order)
 
+    def answer_early(self, last_input: Declared, function: Callable[[Engine], R]) -> R:
+        """Call queries without updating the collections that were declared after `last_input`.
+
+        They must read none of those. This is for an urgent answer while `catch_up` has much work left.
+        """
+        self.settle_with(last_input)
+        self.reading = {}
+        try:
+            return function(self)
+        finally:
+            self._maybe_unused += self.reading
+            self.reading = None
+
     def settle(self) -> None:
         """Bring every collection up to date, and drop the cells without readers."""
         self._settle_all(ANY_ORDER)

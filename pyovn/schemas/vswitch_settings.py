@@ -78,15 +78,15 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     ovn_bridge_mappings = Text("ovn-bridge-mappings", "`NETWORK:BRIDGE`, separated by commas", readers=(AGENT,))
     """The bridge on this host that leads to each physical network."""
 
-    ovn_uplink_failover = Flag("ovn-uplink-failover", readers=(AGENT,), only_here=True)
-    """Yield this host's gateway ports to a standby while a physical network that they need has no carrier."""
+    ovn_uplink_failover = Flag("ovn-uplink-failover", True, readers=(AGENT,), only_here=True)
+    """Yield the gateway ports of a physical network to a standby while that network has no carrier here, or while the
+    next hop of a router's default route answers only the standby.
+    """
 
     ovn_uplink_probe = Text(
         "ovn-uplink-probe", "`NETWORK:ADDRESS`, separated by commas", readers=(AGENT,), only_here=True
     )
-    """Up to 16 next hops on physical networks. This gateway yields its ports while one of them answers only a
-    standby.
-    """
+    """Up to 16 next hops to probe. They replace the routers' default next hops on their physical networks."""
 
     ovn_copy_connections = Flag("ovn-copy-connections", True, readers=(AGENT,), only_here=True)
     """Copy the connections of each router from its active gateway to the next one, so that they survive a move.
@@ -599,6 +599,9 @@ class BridgeIds(Settings, of="Bridge.external_ids"):
 
     ovn_nb_cfg_ts = Number("ovn-nb-cfg-ts", 0, 2**63 - 1, readers=())
     """When the flows for `ovn-nb-cfg` were installed, in ms since 1970."""
+
+    ovn_handovers = Text("ovn-handovers", "JSON", readers=(AGENT,), only_here=True)
+    """The physical networks that gateways have left to each other, so that a restart moves no router."""
 
     ct_zone = Number("ct-zone-", 0, 65535, readers=(AGENT,))
     """The conntrack zone of a logical port or of a datapath's NAT, whose name is appended to the key. It is stored so

@@ -1,6 +1,5 @@
 """A real LXD cluster of three hosts, with OVN networks on a physical uplink."""
 
-import contextlib
 from types import SimpleNamespace
 
 import pytest
@@ -138,7 +137,9 @@ def test_another_member_takes_over_a_gateway_that_loses_its_cables(site, cloud, 
 
 
 def test_another_member_takes_over_when_the_card_behind_a_linux_bridge_is_dead(site, cloud):
-    """LXD connects a Linux bridge to OVN by a veth, which keeps its carrier. So only a probe finds the fault."""
+    """LXD connects a Linux bridge to OVN by a veth, which keeps its carrier. The NIC here is a veth too, and so counts
+    as a guest's port. The probe of the default route's next hop finds the fault.
+    """
     site.fabric.connect(site.outside, "second", "172.24.6.1/24")
     for host in cloud.hosts:
         site.fabric.connect(host, "second")
@@ -154,13 +155,10 @@ def test_another_member_takes_over_when_the_card_behind_a_linux_bridge_is_dead(s
         for container in containers:
             site.reaches(container, WORLD, "tcp/22", site.outside, seen_as=snat)
 
-    with contextlib.ExitStack() as stack:
-        for host in cloud.hosts:
-            stack.enter_context(host.configured("ovn-uplink-probe", "second:172.24.6.1"))
+    reach_the_world()
+    gateway = eventually(lambda: cloud.gateway_of("bridged"))
+    with site.fabric.cut_off(gateway, "second"):
+        eventually(lambda: cloud.gateway_of("bridged") not in (gateway, None))
         reach_the_world()
-        gateway = eventually(lambda: cloud.gateway_of("bridged"))
-        with site.fabric.cut_off(gateway, "second"):
-            eventually(lambda: cloud.gateway_of("bridged") not in (gateway, None))
-            reach_the_world()
-        eventually(lambda: cloud.gateway_of("bridged") is gateway)
-        reach_the_world()
+    eventually(lambda: cloud.gateway_of("bridged") is gateway)
+    reach_the_world()

@@ -61,12 +61,20 @@ def facts(module: ModuleType, dump: dict[str, dict[str, dict[str, Any]]]) -> Ite
             yield Fact(table, uuid, None, make(table, uuid, values))
 
 
+def _as_upstreams_gateway(fact: Fact) -> Fact:
+    """Turn off what only pyovn's gateways do."""
+    if fact.table is not vswitch.OpenvSwitch:
+        return fact
+    settings = {**fact.new.external_ids, "ovn-uplink-failover": "false", "ovn-copy-connections": "false"}
+    return fact._replace(new=replace(fact.new, external_ids=settings))
+
+
 def engine(recording: dict[str, Any]) -> Engine:
     """A query engine with the recorded host's rows, and the conntrack zones that are stored in its bridge."""
     db = Engine()
     db.feed([Fact(Process, PROCESS, None, Process("", "", 0, "")), Fact(Allocators, ALLOCATORS, None, Allocators())])
     db.feed(map(_as_upstream_reads, facts(sb, recording["sb"])))
-    db.feed(facts(vswitch, recording["ovs"]))
+    db.feed(map(_as_upstreams_gateway, facts(vswitch, recording["ovs"])))
     for ref in db.find(vswitch.Bridge, "name", "br-int"):
         bridge = db.get(vswitch.Bridge, ref)
         assert bridge is not None
@@ -136,8 +144,6 @@ PHYSICAL_NETWORK_ONLY = "table=44, priority=160,reg10=0x8000000/0x8000000,"
 """Identifies the flow that sends GARPs and RARPs over the rate limit to the localnet port only. Upstream has no such
 flow.
 """
-FROM_OTHER_GATEWAY = re.compile(r"^priority=200,tun_id=0,in_port=\d+,dl_type=0x88b[56] ")
-"""Identifies the flows that receive the status and the connections of another gateway. Upstream has no such flows."""
 TO_GROUP = re.compile(r"table=44, priority=100,.*reg15=0x8\w{3},")
 
 
@@ -156,7 +162,7 @@ def leeway(recording: dict[str, Any], flows: Iterable[str]) -> set[str]:
     normalized = set()
     sinks = _sinks(recording)
     for flow in flows:
-        if PHYSICAL_NETWORK_ONLY in flow or FROM_OTHER_GATEWAY.match(flow) or any(sink in flow for sink in sinks):
+        if PHYSICAL_NETWORK_ONLY in flow or any(sink in flow for sink in sinks):
             continue
         text = re.sub(r"(->tun_dst,output:\d+),resubmit\(,46\)$", r"\1,resubmit(,45)", LONG_PACKETS.sub("", flow))
         if recording.get("neighbors"):

@@ -7,8 +7,11 @@ from itertools import count
 from unittest import mock
 from unittest.mock import patch
 
+from pyovn.controller.binding.hot_standby import Bit, Cold, HotStandby
+from pyovn.controller.binding.standby_bits import Layout
 from pyovn.controller.controller import Controller
 from pyovn.controller.facts import ALLOCATORS, PROCESS, Allocators, CtZone, Fact, Process
+from pyovn.controller.rules import take_rules
 from pyovn.controller.subscription import Subscription
 from pyovn.controller.tables import OFTable
 from pyovn.daemons.ovn_controller import southbound_interests
@@ -188,7 +191,14 @@ def omniscient(host):
     db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in agent.zones.of.items())
     for tables in (host.sb.database.tables, host.near.switchdb.tables):
         db.feed(Fact(data.table, uuid, None, row) for data in tables.values() for uuid, row in data.rows.items())
+    for table in (Bit, Cold, Layout):
+        db.feed(Fact(table, key, None, agent.db.get(table, key)) for key in agent.db.every(table))
     return db
+
+
+def all_rules(db):
+    """The flows of a new query engine."""
+    return {*take_rules(db).gained, *HotStandby(db).take_load_rule().gained}
 
 
 def without_extension():

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.binding.ha import AWAITING_FLOWS, SESSIONS, bfd_operations, leads
+from pyovn.controller.binding.ha import AWAITING_FLOWS, SESSIONS, bfd_operations
+from pyovn.controller.binding.leader import leads
 from pyovn.controller.binding.ports import NO_PORT
 from pyovn.controller.facts import CONDITIONAL, Conditional, Copied, Fact, Ready
 from pyovn.ovsdb.operation import EVERY, Condition, Insert, Mutate, Mutation, Named, Update
@@ -50,7 +51,8 @@ def test_live_chassis_with_the_highest_priority_is_active(
 ) -> None:
     db = peers(second, third)
     group(db, ours, theirs, (uuid(0x20),))
-    assert leads(db, GROUP) is led
+    feed(db, sb.PortBinding, uuid(0xD1), logical_port="cr", type="chassisredirect", ha_chassis_group=GROUP)
+    assert leads(db, db.get(sb.PortBinding, uuid(0xD1))) is led
 
 
 def test_bfd_runs_between_ha_group_members_and_to_their_ref_chassis() -> None:

@@ -8,13 +8,13 @@ import pytest
 
 from pyovn.controller.needs import MANY
 from pyovn.controller.ofctrl.desired import every_flow
-from pyovn.controller.rules import take_rules
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Named, by_uuid
 from pyovn.ovsdb.serving import request
 from pyovn.schemas import nb, sb
 from tests.controller.remote_host import (
     Far,
     Remote,
+    all_rules,
     binding_of,
     commit,
     has_flow,
@@ -84,7 +84,7 @@ def round_trips(host):
             host.agent.tick(host.wire.now)
             host.switch.run()
         seen.append((host.agent.conditions.met, len(desired.rules)))
-    assert set(every_flow(desired)) == set(take_rules(omniscient(host)).gained)
+    assert set(every_flow(desired)) == all_rules(omniscient(host))
     return next(count for count, (has_rows, flows) in enumerate(seen) if has_rows and flows > seen[0][1])
 
 

@@ -27,13 +27,13 @@ from pyovn.controller.pinctrl import (
     prefix_delegation,
     service_monitor,
 )
-from pyovn.controller.rules import take_rules
 from pyovn.controller.subscription import MAX_CLAUSES
 from pyovn.ovsdb.operation import Condition, Delete, Insert, Named, Update, by_uuid
 from pyovn.schemas import sb, vswitch
 from tests.controller.remote_host import (
     Far,
     Remote,
+    all_rules,
     binding_of,
     commit,
     flow,
@@ -484,7 +484,7 @@ def test_monitor_conditions_do_not_grow_with_the_rows_of_other_tenants(both, cha
     list(busy_turns(both, change, 5))
     both.run()
     assert both.agent.conditions.asked == asked and 5 not in both.copied
-    assert set(every_flow(both.agent.switch.desired)) == set(take_rules(omniscient(both)).gained)
+    assert set(every_flow(both.agent.switch.desired)) == all_rules(omniscient(both))
 
 
 def test_stale_igmp_group_of_this_host_is_deleted_even_on_a_nonlocal_datapath(far):
@@ -572,5 +572,5 @@ def test_conditional_monitoring_gives_the_same_flows_as_full_monitoring(name, se
             central.northd.tick(0.0)
         assert host.agent.conditions.met
         everything = omniscient(host)
-        assert set(every_flow(host.agent.switch.desired)) == set(take_rules(everything).gained)
+        assert set(every_flow(host.agent.switch.desired)) == all_rules(everything)
         assert [set(host.agent.db.items(work)) for work in WORK] == [set(everything.items(work)) for work in WORK]

@@ -1,10 +1,11 @@
-"""Histories of three gateways under link faults, power cuts, pauses, restarts, drains and a lost database. The first
-gateway also runs a VM.
+"""Histories of three gateways under link faults, power cuts, pauses, restarts, drains, partitions and a lost database.
+The first gateway also runs a VM.
 
-Each history runs in two labs: without the settings that let gateways yield, and with them. The invariants:
+Each history runs in two labs: with the settings that turn yielding, the hot standby and fast BFD off, and with the
+defaults. For an odd seed, one gateway has these features off in both. The invariants:
 
-- A path that works without the settings works with them, and loses only the brief time of the moves meanwhile.
-- If one gateway has failed uplinks and nothing else is wrong, every path works.
+- A path that works without the features works with them, and loses only the brief time of the moves meanwhile.
+- If all gateways have the features, one has failed uplinks, and nothing else is wrong, every path works.
 - After the repair, inbound traffic works before any outbound packet has shown the physical network the way.
 - The ports do not keep moving, and in the end they are back on the preferred gateways.
 """
@@ -16,12 +17,11 @@ from random import Random
 
 from tests.controller.gateway.site import (
     CARDS,
-    COPY,
     DRAIN,
     EAST_WEST,
-    FAILOVER,
     HAIRPIN,
     INBOUND,
+    OFF,
     OUT,
     OWN_OUT,
     SECOND_INBOUND,
@@ -36,9 +36,7 @@ PATHS = (*INBOUND_PATHS, OUT, HAIRPIN, SECOND_OUT)
 OWN_PATHS = (OWN_OUT, EAST_WEST)
 """The paths from the VM on gw1."""
 PORTS = ("cr-r1-outside", "cr-r2-pub")
-NEXT_HOPS = {"outside": "172.16.0.1", "second": "172.17.0.1"}
-PROBES = "ovn-uplink-probe=" + ",".join(f"{network}:{address}" for network, address in NEXT_HOPS.items())
-ABSENCES = ("power", "pause")
+ABSENCES = ("power", "pause", "cut off")
 STEPS = 14
 STEP_S = 9
 BRIEF_S = 5.0
@@ -63,6 +61,8 @@ def draw(random):
             ("restart", gateway, "ovs-vswitchd"): 1,
             ("drain", gateway): 4,
             ("database",): 1,
+            ("partition", *sorted(random.sample((*GATEWAYS, "c2"), 2))): 2,
+            ("cut off", gateway): 1,
             ("repair",): 2,
             ("wait",): 2,
         }
@@ -76,6 +76,8 @@ class Cloud:
 
     site: Site
     has_settings: bool
+    cold: str | None
+    """The gateway that has the features off."""
     faults: set = field(default_factory=set)
 
     def take(self, step):
@@ -85,6 +87,11 @@ class Cloud:
                 self.repair()
             case ["wait"]:
                 pass
+            case ["silence", self.cold, _]:
+                # Without probes, nobody could know that a drain moves the routers to a dead uplink.
+                pass
+            case ["partition", *_]:
+                self._toggle(tuple(step))
             case [kind, gateway, *_] if self.absence(gateway) not in (None, kind):
                 pass
             case ["busy", gateway]:
@@ -94,7 +101,7 @@ class Cloud:
             case ["blip", gateway, network]:
                 if ("carrier", gateway, network) not in self.faults:
                     self.site.link("down", gateway, network=network)
-                    net.wait(0.2)
+                    net.wait(0.1)
                     self.site.link("up", gateway, network=network)
             case ["restart", gateway, daemon]:
                 net.stop(gateway, daemon)
@@ -140,17 +147,26 @@ class Cloud:
                 node.ovn_controller.freeze(frozen=begins)
             case ["drain", gateway] if self.has_settings:
                 site.set(DRAIN if begins else DRAIN.replace("true", "false"), gateway)
+            case ["partition", *hosts]:
+                pair = frozenset(site.net.nodes[host].address for host in hosts)
+                (site.net.underlay.cut.add if begins else site.net.underlay.cut.discard)(pair)
+            case ["cut off", gateway]:
+                site.net.cable(gateway, "down" if begins else "up")
             case ["database"]:
                 site.net.cable(site.central, "down" if begins else "up")
 
 
 def build(seed, *, has_settings):
     random = Random(seed)
-    settings = (FAILOVER, PROBES, COPY) if has_settings else (COPY.replace("true", "false"),)
-    site = Site(*settings, hosts=("c1", "c2", *GATEWAYS), far="c2", db1="c2")
+    site = Site(*(() if has_settings else OFF), hosts=("c1", "c2", *GATEWAYS), far="c2", db1="c2")
     site.add_second_router(*random.sample(GATEWAYS, random.choice((2, 3))))
+    site.nbctl(f"lr-route-add r2 0.0.0.0/0 {SECOND_OUT.address}")
+    cold = random.choice(GATEWAYS) if seed % 2 else None
+    for setting in OFF if cold else ():
+        site.set(setting, cold)
+    site.settle()
     site.pings_a_second = 2
-    return Cloud(site, has_settings)
+    return Cloud(site, has_settings, cold)
 
 
 def has_only_one_failed_gateway(faults):
@@ -174,7 +190,7 @@ def play(seed, steps):
         for path, without, with_settings in zip(paths, *after):
             if with_settings == 1 and without < 1:
                 raise Broken("a working path fails", path, place)
-            if with_settings == 1 and has_only_one_failed_gateway(plain.faults):
+            if with_settings == 1 and not plain.cold and has_only_one_failed_gateway(plain.faults):
                 raise Broken("a standby is not used", path, place)
         for path, without, with_settings in zip(paths, *during):
             if with_settings > without + BRIEF_S:

@@ -99,6 +99,7 @@ class Gateways:
             f"ls-add {name} -- lrp-add {name} {name}-inside {router.mac(2)} 10.0.0.1/24",
             f"lsp-add-router-port {name} inside-{name} {name}-inside",
             f"lsp-add {name} vm{router.number} -- lsp-set-addresses vm{router.number} '{router.mac(3)} {VM_ADDRESS}'",
+            f"lr-route-add {name} 0.0.0.0/0 {UPLINK}",
             f"lr-nat-add {name} dnat_and_snat {router.floating_ip} {VM_ADDRESS}",
         ]
 
@@ -121,6 +122,13 @@ class Gateways:
     def configure(self, key, value):
         for gateway in self.gateways:
             gateway.configure(key, value)
+
+    def bring_back(self):
+        """Let the first gateway return without waiting for its uplinks to prove stable."""
+        self.configure(PROBE, None)
+        self.configure(FAILOVER, "false")
+        self.await_service_by(self.first)
+        self.configure(FAILOVER, None)
 
     def await_sessions(self):
         """Until all BFD sessions are up, the gateway ports may change hands."""
@@ -155,6 +163,11 @@ def await_answer(machine, address):
 def next_hop(version):
     """The value of `ovn-uplink-probe` for the physical router."""
     return f"public:{UPLINK if version == 4 else UPLINK6}"
+
+
+def yields_ports(gateway):
+    status = gateway.gateway_status()
+    return status["is_yielding"] or status["has_handed_over"]
 
 
 def findings_of(gateway):

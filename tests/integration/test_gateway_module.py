@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from tests.clouds.site import UPLINK, is_isolated
-from tests.integration.gateways import FAILOVER, Router, findings_of, running_gateways
+from tests.integration.gateways import FAILOVER, Router, findings_of, running_gateways, yields_ports
 from tests.integration.needs import need
 from tests.waiting import eventually
 
@@ -48,7 +48,6 @@ def test_linux_bond_under_a_vlan_device_fails_only_with_its_last_member(net):
         assert "module" in gateway.sh("ovs-appctl dpif/show-provider").partition("(")[0]
         connect_by_bond(net, gateway)
     net.tolerate_pauses()
-    net.configure(FAILOVER, "true")
     net.add_routers(1)
     net.boot(Router(0))
     net.await_sessions()
@@ -58,8 +57,8 @@ def test_linux_bond_under_a_vlan_device_fails_only_with_its_last_member(net):
     with net.fabric.cut_off(net.first, "public"):
         eventually(lambda: net.first.sh("cat /sys/class/net/uplink/bonding/active_slave") == "spare")
         net.await_service_by(net.first)
-        assert not net.first.gateway_status()["is_yielding"] and net.claims() == claims
+        assert not yields_ports(net.first) and net.claims() == claims
 
         with net.fabric.cut_off(net.first, "spare"):
             net.await_service_by(net.standby)
-            assert "has yielded its ports, because the physical network public has no carrier" in findings_of(net.first)
+            assert "public has no carrier, so this gateway has yielded its ports" in findings_of(net.first)

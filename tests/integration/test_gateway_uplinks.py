@@ -7,10 +7,12 @@ import contextlib
 import json
 import os
 import re
+import signal
 from pathlib import Path
 
 import pytest
 
+from tests.clouds.site import UPLINK
 from tests.clouds.machines import Machine
 from tests.integration.gateways import (
     DRAIN,
@@ -23,6 +25,7 @@ from tests.integration.gateways import (
     next_hop,
     replace_controller,
     running_gateways,
+    yields_ports,
 )
 from tests.integration.needs import need
 from tests.integration.two_hosts import HERE
@@ -33,6 +36,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.long]
 ROUTER = Router(0)
 NETWORKD = Path("/lib/systemd/systemd-networkd")
 NO_CARRIER = "the physical network public has no carrier"
+HAS_YIELDED = "so this gateway has yielded its ports on that network"
 needs_earlier_release = pytest.mark.skipif(
     "PYOVN_EARLIER" not in os.environ, reason="needs PYOVN_EARLIER, the directory of an earlier release's programs"
 )
@@ -57,9 +61,8 @@ def healthy(net):
     # The report of a failed test shows this.
     for gateway in net.gateways:
         print(gateway, gateway.log("ovn-controller.log")[-3000:])
-    for key in (FAILOVER, PROBE, DRAIN):
-        net.configure(key, None)
-    net.await_service_by(net.first)
+    net.configure(DRAIN, None)
+    net.bring_back()
     assert [line for host in net.hosts for line in host.complaints() if "Traceback" in line] == []
 
 
@@ -115,23 +118,23 @@ def assert_stays_on_first(net):
     claims = net.claims()
     net.outside.sh(f"sh {HERE}/pings.sh 30 -i 0.1 {ROUTER.floating_ip}")
     assert net.claims() == claims
-    assert not net.first.gateway_status()["is_yielding"]
+    assert not yields_ports(net.first)
 
 
 def assert_lost_carrier_moves_the_router(net):
-    net.configure(FAILOVER, "true")
     with net.fabric.cut_off(net.first, "public"):
         net.await_service_by(net.standby)
-        assert f"has yielded its ports, because {NO_CARRIER}" in findings_of(net.first)
+        assert f"{NO_CARRIER}, {HAS_YIELDED}" in findings_of(net.first)
 
 
 def assert_wrong_vlan_moves_the_router(net, version):
-    net.configure(PROBE, next_hop(version))
+    """The routers' default route is an IPv4 one, so only the other next hop needs a setting."""
+    net.configure(PROBE, next_hop(6) if version == 6 else None)
     assert_stays_on_first(net)
     with net.fabric.wrong_vlan(net.first, "public"):
         net.await_service_by(net.standby)
         address = next_hop(version).partition(":")[2]
-        assert f"has yielded its ports, because the next hop {address} " in findings_of(net.first)
+        assert f"the next hop {address} on the physical network public does not answer, {HAS_YIELDED}" in findings_of(net.first)
 
 
 def assert_drain_moves_the_router(net):
@@ -146,7 +149,6 @@ def assert_drain_moves_the_router(net):
 
 
 def assert_standby_is_not_yielded_to(net):
-    net.configure(FAILOVER, "true")
     net.await_service_by(net.first)
     claims = net.claims()
     drain = net.first.run(f"{PYOVN} drain")
@@ -192,7 +194,7 @@ def test_lost_carrier_moves_the_router_over_vxlan():
 
 def test_gateway_returns_after_its_uplink_has_proved_stable(net):
     assert_lost_carrier_moves_the_router(net)
-    eventually(lambda: "until the physical network public has proved stable" in findings_of(net.first))
+    eventually(lambda: "on the physical network public until that has proved stable" in findings_of(net.first))
     net.await_service_by(net.first)
     assert findings_of(net.first) == ""
 
@@ -268,6 +270,37 @@ def test_probe_finds_a_dead_card_behind_a_linux_bridge(net, version):
             assert net.first.vsctl("get Interface near link_state") == "up"
 
 
+def test_lost_carrier_behind_a_linux_bridge_moves_the_router(net):
+    """A veth counts as a guest's port, so an `ifb` device stands for the NIC. It carries no traffic."""
+    script = """
+        ip link add native up type bridge mcast_snooping 0; ip link set public master native
+        ip link add nic up master native type ifb
+        ip link add near up type veth peer name far; ip link set far up master native; ovs-vsctl add-port br-ex near
+    """
+    with rewired(net.first, script, "ovs-vsctl del-port near; ip link del near; ip link del native; ip link del nic"):
+        assert_stays_on_first(net)
+        net.first.sh("ip link set nic down")
+        net.await_service_by(net.standby)
+        assert f"{NO_CARRIER}, {HAS_YIELDED}" in findings_of(net.first)
+        net.first.sh("ip link set nic up")
+        eventually(lambda: "has proved stable" in findings_of(net.first))
+
+
+def assert_standby_takes_over_without_its_controller(net):
+    controller = net.standby.pid_of("ovn-controller")
+    os.kill(controller, signal.SIGSTOP)
+    with net.fabric.cut_off(net.first):
+        try:
+            await_answer(net.vms[ROUTER], UPLINK)
+        finally:
+            os.kill(controller, signal.SIGCONT)
+        net.await_service_by(net.standby)
+
+
+def test_standby_takes_over_without_its_controller(net):
+    assert_standby_takes_over_without_its_controller(net)
+
+
 def test_linux_router_keeps_an_address_that_it_configures_while_it_is_probed(net):
     address = "2001:db8:4::2"
     net.configure(PROBE, f"public:{address}")
@@ -290,7 +323,6 @@ def test_ovs_bond_fails_only_with_its_last_member(net):
     net.fabric.sh(f"ip link add h1-spare up master public type veth peer name spare netns {first.namespace}")
     script = "ip link set spare up; ovs-vsctl add-bond br-ex bond0 public spare"
     with rewired(first, script, "ovs-vsctl del-port bond0; ip link del spare"):
-        net.configure(FAILOVER, "true")
         eventually(lambda: first.sh("ovs-appctl bond/show").count(": enabled") == 2)
         first.sh("ovs-appctl bond/set-active-member bond0 public")
         claims = net.claims()
@@ -307,13 +339,12 @@ def test_drain_moves_the_router_and_undrain_brings_it_back(net):
 
 
 def test_doctor_and_metrics_report_a_gateway_that_yields_or_cannot(net):
-    net.configure(FAILOVER, "true")
     assert raised_metrics(net.first) == set()
     assert "yield" not in problems_of(net.first)
 
     with net.fabric.cut_off(net.first, "public"):
         net.await_service_by(net.standby)
-        sentence = f"this gateway has yielded its ports, because {NO_CARRIER}"
+        sentence = f"{NO_CARRIER}, {HAS_YIELDED}"
         assert raised_metrics(net.first) == {"yielding"}
         assert sentence in problems_of(net.first)
         eventually(lambda: sentence in problems_of(net.central))
@@ -332,6 +363,17 @@ def test_standby_of_an_earlier_release_is_yielded_to(net):
         assert_drain_moves_the_router(net)
 
 
+@needs_earlier_release
+def test_standby_of_an_earlier_release_gets_no_handover(net):
+    with other_controller(net.standby, os.environ["PYOVN_EARLIER"]):
+        net.await_service_by(net.first)
+        claims = net.claims()
+        with net.fabric.cut_off(net.first, "public"):
+            eventually(lambda: "runs pyovn 26.3.12" in findings_of(net.first))
+            await_answer(net.vms[ROUTER], ROUTER.floating_ip)
+        assert net.claims() == claims
+
+
 @pytest.mark.reference
 def test_lost_carrier_moves_the_router_among_upstreams_daemons(mixed):
     assert_lost_carrier_moves_the_router(mixed)
@@ -341,6 +383,11 @@ def test_lost_carrier_moves_the_router_among_upstreams_daemons(mixed):
 @pytest.mark.parametrize("version", [4, 6])
 def test_probe_finds_a_wrong_vlan_among_upstreams_daemons(mixed, version):
     assert_wrong_vlan_moves_the_router(mixed, version)
+
+
+@pytest.mark.reference
+def test_upstreams_switch_takes_over_without_the_controller(mixed):
+    assert_standby_takes_over_without_its_controller(mixed)
 
 
 @pytest.mark.reference
@@ -356,7 +403,6 @@ def test_standby_with_upstreams_controller_is_not_yielded_to(mixed):
 
 @pytest.mark.reference
 def test_gateway_returns_when_its_successor_is_rolled_back_to_upstreams_controller(mixed):
-    mixed.configure(FAILOVER, "true")
     mixed.first.sh(f"{PYOVN} drain")
     with other_controller(mixed.standby, mixed.standby.upstream / "bin"):
         eventually(lambda: "drained, but cannot yield" in findings_of(mixed.first))

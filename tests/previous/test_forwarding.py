@@ -27,6 +27,7 @@ ANNOUNCED_KEYS = {
             "other_config": [
                 "may-yield",
                 "copies-connections",
+                "fast-bfd",
                 "ovn-copy-connections",
                 "ovn-uplink-failover",
                 "ovn-uplink-probe",

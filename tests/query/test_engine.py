@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from pyovn.query import Engine, each, projection, query
+from pyovn.query import Engine, each, index, projection, query
 from tests.query.rows import Change, Port, Switch, appeared, changed, gone
 
 A = Port("a", "port-a", {"peer": "b", "mtu": "1500"})
@@ -222,3 +222,23 @@ def test_valid_results_for_all_rows_stay_cached() -> None:
     for number in 2 * [*range(len(ports))]:
         assert port_name(db, f"p{number}") == "name"
     assert len(ran) == len(ports)
+
+
+def test_early_answer_is_current_and_leaves_later_collections_alone() -> None:
+    looked_at = []
+
+    def late_name(db: Engine, port: str) -> Iterator[str]:
+        looked_at.append(port)
+        yield port_name(db, port)
+
+    names = index((Port, lambda db, port: [("", port_name(db, port))]))
+    late_names = each((Port, late_name))
+    all_names = query(lambda db: names(db, ""))
+    db = Engine()
+    db.feed(appeared(A))
+    assert (all_names(db), db.take(late_names).gained) == (("port-a",), ("port-a",))
+
+    db.feed(appeared(B))
+    assert db.answer_early(names, all_names) == ("port-a", "port-b")
+    assert looked_at == ["a"]
+    assert db.take(late_names).gained == ("port-b",)

@@ -6,9 +6,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from pyovn.controller.binding.duties import duty_of
 from pyovn.controller.binding.ha import has_yielded, is_alive
+from pyovn.controller.binding.leader import hands_over
 from pyovn.controller.binding.ports import Binding
 from pyovn.controller.facts import Contested, Fact
+from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import is_in_use
 from pyovn.controller.ofctrl.installed import OpenFlowSession
 from pyovn.core.machine import NEVER
@@ -65,15 +68,18 @@ class Claims:
         return row is not None and row.type in GATEWAY_TYPES
 
     def _is_held_by_yielding_gateway(self, port: str) -> bool:
-        """Whether the holder of a gateway port is alive, and signals that it yields.
+        """Whether the holder of a gateway port is alive, and says that it yields the port.
 
-        It will release the port by itself, or else it has just returned: its claim can arrive before the end of its
-        signal.
+        It will release the port by itself, or else it has just returned: its claim can arrive before that news.
         """
-        row = self._db.get(sb.PortBinding, port)
-        if row is None or row.type not in GATEWAY_TYPES or row.chassis is None:
+        db = self._db
+        row = db.get(sb.PortBinding, port)
+        if row is None or row.type not in GATEWAY_TYPES or row.chassis is None or not is_alive(db, row.chassis):
             return False
-        return is_alive(self._db, row.chassis) and has_yielded(self._db, row.chassis)
+        duty = duty_of(db, port)
+        if duty is not None and hands_over(db, row.chassis, chassis_ref(db) or "", duty.networks):
+            return True
+        return has_yielded(db, row.chassis)
 
     def _awaits_switch(self, port: str, since: float, now: float) -> bool:
         """Whether taking a gateway port must wait for a sign of life from ovs-vswitchd.

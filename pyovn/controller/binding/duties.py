@@ -22,6 +22,10 @@ class Duty(NamedTuple):
     """The registered chassis of the port's HA chassis group, in order of preference. This host is one of them."""
     networks: frozenset[str]
 
+    def after(self, chassis: str | None) -> tuple[str, ...]:
+        """The members that are less preferred than this one."""
+        return self.members[self.members.index(chassis) + 1 :]
+
 
 class Attachment(NamedTuple):
     """A logical switch that a gateway port needs, and the router port by which it is reached, if any."""
@@ -124,6 +128,9 @@ def _others(db: Engine, duty: Duty) -> Iterator[str]:
 
 PARTNERS = each((DUTIES, _others))
 """The other gateways with which this host shares a port."""
+
+ALL_PARTNERS = index((PARTNERS, lambda _, chassis: [("", chassis)]))
+"""The same for queries, under an empty key."""
 
 
 def _networks(_: Engine, duty: Duty) -> frozenset[str]:

@@ -1,4 +1,4 @@
-"""High availability of gateways: BFD sessions on tunnels, and which chassis of a group is active."""
+"""High availability of gateways: the BFD sessions on tunnels, and what they say about the other hosts."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from enum import Enum, auto
 from typing import NamedTuple
 
+from pyovn.controller.binding.bfd_timers import interval_ms, is_fast_gateway, timers
 from pyovn.controller.facts import (
     CONDITIONAL,
     GATEWAY,
@@ -18,9 +19,8 @@ from pyovn.controller.facts import (
     Yielding,
     is_copied,
 )
-from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.chassis import chassis_ref, sends_bfd_fast
 from pyovn.controller.host.interfaces import TUNNELS_TO, ofport, parse_tunnel_id
-from pyovn.controller.network import network_option
 from pyovn.controller.ref_chassis import DISAGREEING, lists_host, ref_chassis
 from pyovn.core.machine import NEVER
 from pyovn.logical.hosts import GATEWAY_TYPES, Member, by_preference
@@ -28,41 +28,18 @@ from pyovn.ovsdb.operation import Operation, Update, by_uuid
 from pyovn.packet.bfd_session import CONCATENATED, DIAGNOSTICS
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import sb, vswitch
-from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports, GlobalOptions
+from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports
 from pyovn.schemas.vswitch_settings import BFDConfig, PortIds
 
 START_S = 5.0
 """The time that a BFD session gets to come up, for example after a restart. Until then, its ends send one packet a
 second.
 """
-TIMINGS = {
-    BFDConfig.min_rx: GlobalOptions.bfd_min_rx,
-    BFDConfig.decay_min_rx: GlobalOptions.bfd_decay_min_rx,
-    BFDConfig.min_tx: GlobalOptions.bfd_min_tx,
-    BFDConfig.mult: GlobalOptions.bfd_mult,
-}
-"""Maps each key of Interface.bfd to the global option that sets it."""
 
 
 def is_yielding(db: Engine) -> bool:
     """Whether this gateway leaves its ports to the others, and signals that by BFD."""
     return db.get(Yielding, GATEWAY) is not None
-
-
-@query
-def bfd_settings(db: Engine) -> dict[str, str]:
-    """The settings of an interface with a BFD session.
-
-    Its packets have no tunnel key, to distinguish them from VMs' packets.
-    """
-    chosen: dict[str, str | None] = {key: network_option(db, option) for key, option in TIMINGS.items()}
-    if is_yielding(db):
-        chosen[BFDConfig.cpath_down] = "true"
-    return {
-        BFDConfig.check_tnl_key: "true",
-        BFDConfig.enable: "true",
-        **{key: value for key, value in chosen.items() if value},
-    }
 
 
 def sessions_of(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -101,6 +78,31 @@ def _is_remote(db: Engine, chassis: str) -> bool:
 SESSIONS = index((sb.HAChassisGroup, sessions_of))
 """For each chassis, the groups that require a BFD session with it."""
 
+ALL_PEERS = index((SESSIONS, lambda _, chassis: [("", chassis)]))
+"""All those chassis, under an empty key."""
+
+
+def _slow_peer(db: Engine, chassis: str) -> Iterator[tuple[str, str]]:
+    if sends_bfd_fast(db) and not is_fast_gateway(db, chassis):
+        yield "", chassis
+
+
+_SLOW_PEERS = index((SESSIONS, _slow_peer))
+
+
+@query
+def _interval_to_hosts_ms(db: Engine) -> int:
+    return interval_ms(len(_SLOW_PEERS(db, "")))
+
+
+def _bfd_settings(db: Engine, chassis: str) -> dict[str, str]:
+    """The settings of a session with a chassis. Its packets have no tunnel key, unlike those of VMs."""
+    settings: dict[str, str] = {BFDConfig.check_tnl_key: "true", BFDConfig.enable: "true"}
+    settings.update(timers(db, chassis, to_hosts_ms=_interval_to_hosts_ms(db)))
+    if is_yielding(db):
+        settings[BFDConfig.cpath_down] = "true"
+    return settings
+
 
 class Session(NamedTuple):
     """An interface whose `bfd` column is wrong, and the value that it should have."""
@@ -122,7 +124,7 @@ def _tunnel_interfaces(db: Engine, ref: str) -> Iterator[tuple[vswitch.Interface
 
 def _wrong(db: Engine, ref: str) -> Iterator[Session]:
     for row, chassis in _tunnel_interfaces(db, ref):
-        wanted = bfd_settings(db) if SESSIONS(db, chassis) else {}
+        wanted = _bfd_settings(db, chassis) if SESSIONS(db, chassis) else {}
         if row.bfd and not wanted and DISAGREEING(db, ""):
             continue
         if row.bfd != wanted and (row.bfd or db.get(Ready, row.uuid) is not None or not _taken_over(db, chassis)):
@@ -155,7 +157,7 @@ def _taken_over(db: Engine, chassis: str) -> list[str]:
     groups = []
     for group in SESSIONS(db, chassis):
         order = [member.chassis for member in members_of(db, group)]
-        ports = _ports_of(db, group)
+        ports = ports_of(db, group)
         if (
             ours in order
             and chassis not in order[: order.index(ours)]
@@ -166,10 +168,10 @@ def _taken_over(db: Engine, chassis: str) -> list[str]:
 
 
 def _is_bound_here(db: Engine, group: str) -> bool:
-    return any(port.chassis == chassis_ref(db) and is_copied(db, port.datapath) for port in _ports_of(db, group))
+    return any(port.chassis == chassis_ref(db) and is_copied(db, port.datapath) for port in ports_of(db, group))
 
 
-def _ports_of(db: Engine, group: str) -> list[sb.PortBinding]:
+def ports_of(db: Engine, group: str) -> list[sb.PortBinding]:
     return [
         port
         for port in (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "ha_chassis_group", group))
@@ -179,7 +181,7 @@ def _ports_of(db: Engine, group: str) -> list[sb.PortBinding]:
 
 def _has_rows(db: Engine, group: str) -> bool:
     """Whether the southbound replica has the rows to serve at least one port of the HA chassis group."""
-    return any(port.type not in GATEWAY_TYPES or is_copied(db, port.datapath) for port in _ports_of(db, group))
+    return any(port.type not in GATEWAY_TYPES or is_copied(db, port.datapath) for port in ports_of(db, group))
 
 
 WRONG = each((vswitch.Port, _wrong))
@@ -212,7 +214,7 @@ def peer_state(db: Engine, chassis: str) -> PeerState:
     if db.get(SwitchAway, SWITCH) is not None:
         return PeerState.DOWN
     state = PeerState.DOWN
-    for interface in _interfaces_to(db, chassis):
+    for interface in interfaces_to(db, chassis):
         if interface.bfd_status.get("state") == "up":
             return PeerState.UP
         if interface.bfd and not interface.bfd_status:
@@ -220,7 +222,7 @@ def peer_state(db: Engine, chassis: str) -> PeerState:
     return state
 
 
-def _interfaces_to(db: Engine, chassis: str) -> Iterator[vswitch.Interface]:
+def interfaces_to(db: Engine, chassis: str) -> Iterator[vswitch.Interface]:
     """The interfaces of the tunnels to a chassis."""
     row = db.get(sb.Chassis, chassis)
     if row is None:
@@ -239,21 +241,21 @@ def is_alive(db: Engine, chassis: str) -> bool:
 @query
 def is_heard(db: Engine, chassis: str) -> bool:
     """Whether BFD packets arrive from a chassis, although its session may not be up yet."""
-    is_starting = any(row.bfd_status.get("state") == "init" for row in _interfaces_to(db, chassis))
+    is_starting = any(row.bfd_status.get("state") == "init" for row in interfaces_to(db, chassis))
     return is_alive(db, chassis) or (is_starting and db.get(SwitchAway, SWITCH) is None)
 
 
 @query
 def flap_count(db: Engine, chassis: str) -> tuple[str, ...]:
     """A value that changes with each failure of a session, also with one that ovn-controller has slept through."""
-    return tuple(row.bfd_status.get("flap_count", "") for row in _interfaces_to(db, chassis))
+    return tuple(row.bfd_status.get("flap_count", "") for row in interfaces_to(db, chassis))
 
 
 @query
 def has_yielded(db: Engine, chassis: str) -> bool:
     """Whether another gateway signals that it leaves its ports to the others. Every switch then skips it."""
     signal = DIAGNOSTICS[CONCATENATED]
-    return any(row.bfd_status.get("remote_diagnostic") == signal for row in _interfaces_to(db, chassis))
+    return any(row.bfd_status.get("remote_diagnostic") == signal for row in interfaces_to(db, chassis))
 
 
 def is_available(db: Engine, chassis: str) -> bool:
@@ -323,35 +325,3 @@ def members_of(db: Engine, group: str) -> tuple[Member, ...]:
         if member and chassis:
             members.append(Member(member.priority, chassis.name, chassis.uuid))
     return by_preference(members)
-
-
-@query
-def leads(db: Engine, group: str) -> bool:
-    """Whether this host is the active chassis of the HA chassis group: it does not yield, and no member of higher
-    priority is available.
-
-    If the group has several members and all of its BFD sessions are down, this host is probably isolated, and is not
-    active. Until a new member has the group's `ref_chassis`, or while the sessions' state is not reported, it only
-    keeps the ports that it has.
-    """
-    row = db.get(sb.HAChassisGroup, group)
-    ours = chassis_ref(db)
-    members = members_of(db, group)
-    ranks = [rank for rank, member in enumerate(members) if member.chassis == ours]
-    if row is None or not ranks:
-        return False
-    if len(members) == 1:
-        return True
-    if is_yielding(db) or any(is_available(db, member.chassis) for member in members[: ranks[0]]):
-        return False
-    listed = ref_chassis(db, group)
-    if listed is not None:
-        is_unreported = False
-        for chassis in (*(member.chassis for member in members), *listed):
-            state = PeerState.DOWN if chassis == ours else peer_state(db, chassis)
-            if state is PeerState.UP:
-                return True
-            is_unreported |= state is PeerState.UNREPORTED
-        if not is_unreported:
-            return False
-    return any(port.chassis == ours for port in _ports_of(db, group))

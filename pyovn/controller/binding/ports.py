@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.binding.ha import AWAITING_FLOWS, leads
+from pyovn.controller.binding.ha import AWAITING_FLOWS
+from pyovn.controller.binding.leader import leads
 from pyovn.controller.facts import Activated, Postponed, Ready, is_copied
 from pyovn.controller.host.chassis import chassis_ref, hostname
 from pyovn.controller.host.interfaces import interface_of
@@ -106,7 +107,7 @@ def is_here(db: Engine, ref: str) -> bool:
     if row.type in PINNED:
         return bool(chassis_name(db)) and row.options.get(PINNED[row.type]) == chassis_name(db)
     if row.type in GATEWAY_TYPES:
-        return row.ha_chassis_group is not None and leads(db, row.ha_chassis_group)
+        return leads(db, row)
     return False
 
 

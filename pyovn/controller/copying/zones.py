@@ -7,7 +7,8 @@ from hashlib import blake2b
 from typing import NamedTuple
 
 from pyovn.controller.binding.duties import PARTNERS, SHARED_PORTS, Duty, attachments, duty_of
-from pyovn.controller.binding.ha import is_alive, is_available, is_yielding
+from pyovn.controller.binding.ha import is_alive, is_yielding
+from pyovn.controller.binding.leader import available_members, hands_over, leader_among
 from pyovn.controller.binding.links import peer_of
 from pyovn.controller.binding.local_datapaths import datapath_name
 from pyovn.controller.binding.ports import is_here
@@ -63,22 +64,25 @@ def copies_connections(db: Engine, chassis: str) -> bool:
 
 @query
 def _role(db: Engine, duty: Duty, is_active: bool) -> Role:
-    ours = chassis_ref(db)
-    available = [chassis for chassis in duty.members if chassis == ours or is_available(db, chassis)]
+    ours = chassis_ref(db) or ""
+    available = available_members(db, duty)
     others = [chassis for chassis in available if chassis != ours]
+    other = leader_among(db, others, duty.networks)
     if is_active:
-        heir = others[0] if others else None
-        if heir is not None and not copies_connections(db, heir):
-            return Role(duty.members, is_active=True, unprepared_heir=heir)
-        return Role(duty.members, is_active=True, heir=heir)
-    if not others:
+        if other is not None and not copies_connections(db, other):
+            return Role(duty.members, is_active=True, unprepared_heir=other)
+        return Role(duty.members, is_active=True, heir=other)
+    if other is None:
         return Role(duty.members, is_orphaned=True)
-    active = others[0]
-    if not copies_connections(db, active):
+    if not copies_connections(db, other):
         return Role(duty.members)
-    if ours not in available[:2]:
-        return Role(duty.members, successor=active)
-    return Role(duty.members, source=active, is_preferred=is_yielding(db) and available[0] == ours, successor=active)
+
+    is_first = available[0] == ours
+    heir = leader_among(db, [chassis for chassis in available if chassis != other], duty.networks)
+    if not is_first and heir != ours:
+        return Role(duty.members, successor=other)
+    holds_back = is_yielding(db) or hands_over(db, ours, other, duty.networks)
+    return Role(duty.members, source=other, is_preferred=is_first and holds_back, successor=other)
 
 
 def _zone_names(db: Engine, port: sb.PortBinding) -> Iterator[str]:

@@ -1,7 +1,8 @@
 """Exchanges the status with the other gateways.
 
-Only a gateway that is in trouble asks, so a healthy cloud sends nothing. An answer proves that the partner's
-ovn-controller runs, has installed its flows, and obeys the signal. A key in a database would outlast all that.
+Only a gateway that is in trouble, or knows of a handover, asks. So a healthy cloud sends nothing. An answer proves that
+the partner's ovn-controller runs, has installed its flows, and obeys the signal. A key in a database would outlast all
+that.
 """
 
 from __future__ import annotations
@@ -52,6 +53,10 @@ class Partner(NamedTuple):
     """Whether the partner may have had no time yet to bring up its BFD session, or to answer."""
     status: Status | None = None
     """None unless the partner answers."""
+
+
+def partner_of(db: Engine, chassis: str) -> Partner:
+    return db.get(Partner, chassis) or Partner(Contact.SILENT, is_new=True)
 
 
 def status_rules(db: Engine, chassis: str) -> Iterator[Rule]:
@@ -115,6 +120,11 @@ class Exchange:
                 conversation.began_at = now
             conversation.heard_at = min(now, conversation.heard_at + pause_s)
             store(self._db, Partner, chassis, conversation.partner(now))
+
+    def latest_statuses(self) -> dict[str, Status | None]:
+        """What each partner has said last, however long ago; None if it has not spoken to this process."""
+        latest = {chassis: conversation.latest for chassis, conversation in self._conversations.items()}
+        return {chassis: message.status if message else None for chassis, message in latest.items()}
 
     def has_heard(self, chassis: str, status: Status) -> bool:
         """Whether the partner had this status of this host when it last spoke."""

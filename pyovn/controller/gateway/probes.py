@@ -1,4 +1,4 @@
-"""Probes the next hops in `ovn-uplink-probe` with ARP requests and neighbor solicitations.
+"""Probes next hops with ARP requests and neighbor solicitations.
 
 A probe leaves by the patch port of a localnet port, like the routers' packets, but has a MAC address of its own. So a
 standby can probe too, without drawing the routers' traffic.
@@ -16,7 +16,8 @@ from hashlib import blake2b
 from typing import NamedTuple
 
 from pyovn.controller.binding.duties import LOCALNETS, SHARED_PORTS, attachments, duty_of, network_of
-from pyovn.controller.gateway.settings import NextHop, next_hops
+from pyovn.controller.binding.links import peer_of
+from pyovn.controller.gateway.next_hops import NextHop, next_hops
 from pyovn.controller.gateway.status import Health
 from pyovn.controller.host.settings import chassis_name
 from pyovn.controller.physical.ports import Plug, plug_of, untagged
@@ -31,19 +32,19 @@ from pyovn.openflow.message import PacketOut
 from pyovn.openflow.ports import CONTROLLER
 from pyovn.packet.address import link_local
 from pyovn.packet.address_list import IpAddress, parse_address_lists
-from pyovn.query import Engine, index, query
+from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 
 INTERVAL_S = 1.0
 RETRY_S = 0.5
-"""A probe that has no answer after this time is missed, and is repeated."""
+"""A probe that has no answer after this time is missed, and is repeated unless the next hop is down already."""
 MAX_MISSES = 5
 """A next hop is down after this many missed probes in a row, which is at most 3.5 s after it has failed."""
 SETTLING_S = 2.0
 """How long a next hop that has returned stays doubtful. By then all gateways have noticed its return."""
 MAX_PLUGS = 4
 """The number of VLANs in which a next hop is probed, if it is in no router port's subnet."""
-FORGETS_AFTER = 1200
+FORGETS_AFTER = 600
 """After this many missed probes, which take ten minutes, the next hop may have been replaced by another kind."""
 PRIORITY = 200
 LINK_LOCAL = 0xA9FEFF00
@@ -110,22 +111,26 @@ def answer_rules(db: Engine, _: str) -> Iterator[Rule]:
             yield Rule(OFTable.PHYSICAL_TO_LOGICAL, PRIORITY, match, (*untag, TO_CONTROLLER))
 
 
-def _router_macs(db: Engine, ref: str) -> Iterator[tuple[int, str]]:
-    port = db.get(sb.PortBinding, ref)
-    if next_hops(db) and port is not None and duty_of(db, ref) is not None:
-        for entry in parse_address_lists(port.mac):
-            yield entry.mac, ref
+def _provider_macs(db: Engine, ref: str) -> Iterator[tuple[int, str]]:
+    """The MAC addresses that a VM or a router has on a switch with a physical network."""
+    port = db.get(sb.PortBinding, ref) if next_hops(db) else None
+    if port is None or not LOCALNETS(db, port.datapath):
+        return
+    owner = db.get(sb.PortBinding, peer_of(db, ref) or "") or port
+    for entry in parse_address_lists(owner.mac):
+        yield entry.mac, ref
 
 
-_ROUTER_MACS = index((SHARED_PORTS, _router_macs))
+_PROVIDER_MACS = index((some(sb.PortBinding, lambda row: row.type in ("", "patch", "l3gateway")), _provider_macs))
 
 
-def is_from_own_router(db: Engine, frame: bytes) -> bool:
-    """Whether a frame comes from a router that this host could serve.
+def is_from_logical_port(db: Engine, frame: bytes) -> bool:
+    """Whether a frame comes from a router or a VM of this cloud.
 
-    Such a router answers only its standbys. As a next hop, it would so move from one gateway to the other for ever.
+    Probes do not reach those on their own host. As a next hop, such a port would drive the routers from its host, and a
+    router's own address would move from one gateway to the other for ever.
     """
-    return bool(_ROUTER_MACS(db, int.from_bytes(frame[6:12])))
+    return bool(_PROVIDER_MACS(db, int.from_bytes(frame[6:12])))
 
 
 def answering_address(frame: bytes) -> IpAddress | None:
@@ -152,6 +157,7 @@ class Probe:
         self.has_flows = False
         """Whether the switch has the flows for the answers. Nothing is sent until then."""
         self.sends_at = 0.0
+        self._cards = 0
         self._misses = 0
         self._is_waiting = False
         self._neighbor: int | None = None
@@ -160,6 +166,12 @@ class Probe:
         """Whether the next hop answers an ARP request from a link-local address; None until it has answered any."""
         self._settles_at: float | None = None
         """The time from which the next hop is up; None while it does not answer."""
+
+    def note_cards(self, count: int) -> None:
+        """The answers so far prove nothing once a card has left the bridge."""
+        if count < self._cards:
+            self._settles_at = None
+        self._cards = count
 
     def health(self, now: float) -> Health:
         if self._misses >= MAX_MISSES:
@@ -174,7 +186,7 @@ class Probe:
             return False
         if ethernet_type(frame) == ARP and not self._takes_link_local:
             self._takes_link_local = int.from_bytes(frame[38:42]) == self._link_local
-        if self._is_waiting:
+        if self._is_waiting and self._misses < MAX_MISSES:
             self.sends_at += INTERVAL_S - RETRY_S
         if self._settles_at is None:
             # One lost probe says little, so only a longer silence needs time to settle.
@@ -196,6 +208,8 @@ class Probe:
             self._misses += 1
             self._neighbor = None
             self._settles_at = None
+        if self._misses >= MAX_MISSES:
+            self.sends_at = now + INTERVAL_S
         if self._misses == FORGETS_AFTER:
             self._takes_link_local = None
         self._is_waiting = True

@@ -2,41 +2,88 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from pyovn.catalogue import host_facts
 from pyovn.catalogue.gateway_state import CopyingState, Finding, GatewayState, StayingPort
-from pyovn.controller.binding.duties import duty_of
+from pyovn.controller.binding.duties import DUTIES, Duty, duty_of
 from pyovn.controller.binding.ha import is_yielding, members_of
+from pyovn.controller.binding.leader import available_members, leader_among, name_of
 from pyovn.controller.binding.ports import PINNED, VIF, is_here
 from pyovn.controller.copying.zones import UNPREPARED_HEIRS
 from pyovn.controller.facts import COPYING, GATEWAY, Copying
+from pyovn.controller.gateway.handovers import Offer, obstacle_to
 from pyovn.controller.gateway.status import Uplink
-from pyovn.controller.gateway.succession import failure_of, name_of, obstacle_of
-from pyovn.controller.gateway.uplinks import cards_of
+from pyovn.controller.gateway.succession import obstacle_of
+from pyovn.controller.gateway.uplinks import DeadBridge, cards_of
+from pyovn.controller.gateway.weakness import failure_of, own_state
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import asks_for_copies, is_on
 from pyovn.logical.hosts import GATEWAY_TYPES
-from pyovn.query import Engine
+from pyovn.query import Engine, index
 from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
 
 STAYS_DEAD = "distributed floating IPs on this host cannot move, and stay unreachable"
 
 
+class Handed(NamedTuple):
+    """The reasons why this gateway has handed ports over."""
+
+    failed: tuple[Uplink, ...]
+    recovering: tuple[str, ...]
+    """The physical networks that have returned, but are not yet stable."""
+    bridgeless: frozenset[str]
+    """The networks that have failed for lack of a bridge."""
+    awaits_copies: bool
+
+
+class Kept(NamedTuple):
+    """A failed uplink that ports on this gateway still depend on, or would if they came here."""
+
+    uplink: Uplink
+    obstacle: str
+    """Empty if no standby is known to be better off."""
+
+
 class Trouble(NamedTuple):
     """This fact exists while this gateway has a reason to yield. Keyed by `GATEWAY`."""
 
-    is_drained: bool
-    failed: tuple[Uplink, ...]
-    recovering: tuple[Uplink, ...] = ()
-    """The uplinks that have returned, but are not yet stable."""
+    is_drained: bool = False
     obstacle: str = ""
+    """The reason why it cannot yield all its ports."""
+    handed: Handed | None = None
+    kept: tuple[Kept, ...] = ()
     awaits_copies: bool = False
     awaits_partners: bool = False
-    bridgeless: frozenset[str] = frozenset()
-    """The networks that have failed for lack of a bridge."""
+
+
+def _obstacle_to_handover(db: Engine, duty: Duty) -> str | None:
+    """The reason why this host cannot hand over a duty's ports. None if it has done so, or they are elsewhere."""
+    ours = chassis_ref(db)
+    if leader_among(db, available_members(db, duty), duty.networks) != ours:
+        return None
+    obstacles = (obstacle_to(db, Offer(duty.networks, standby)) for standby in duty.after(ours))
+    return " and ".join(filter(None, obstacles))
+
+
+def _stuck(db: Engine, duty: Duty) -> Iterator[tuple[Uplink, str]]:
+    for uplink in own_state(db).failed:
+        if uplink.network in duty.networks and (obstacle := _obstacle_to_handover(db, duty)) is not None:
+            yield uplink, obstacle
+
+
+_STUCK = index((DUTIES, _stuck))
+
+
+def kept_uplinks(db: Engine, is_expected_to_work: Callable[[Uplink], bool], handed: Handed | None) -> Iterator[Kept]:
+    for uplink in own_state(db).failed:
+        obstacle = max(_STUCK(db, uplink), default="")
+        has_moved_ports = handed is not None and uplink in handed.failed
+        is_worth_a_report = bool(obstacle) if has_moved_ports else is_expected_to_work(uplink)
+        if is_worth_a_report:
+            yield Kept(uplink, obstacle)
 
 
 def copying_findings(db: Engine) -> Iterator[Finding]:
@@ -62,39 +109,40 @@ def findings(db: Engine) -> Iterator[Finding]:
     trouble = db.get(Trouble, GATEWAY)
     if trouble is None:
         return
-    if is_yielding(db):
-        yield from _reasons_to_yield(db, trouble)
-        return
-    if trouble.is_drained and trouble.obstacle:
+    if trouble.is_drained and is_yielding(db):
+        yield Finding("this gateway is drained, and has yielded its ports", host_facts.DrainedGateway())
+    elif trouble.is_drained and trouble.obstacle:
         sentence = f"this gateway is drained, but cannot yield its ports: {trouble.obstacle}"
         yield Finding(sentence, host_facts.BlockedDrain())
-    for uplink in trouble.failed:
-        if trouble.obstacle:
-            sentence = f"{failure_of(uplink)}, but this gateway cannot yield its ports: {trouble.obstacle}"
+
+    if trouble.handed:
+        yield from _reasons_to_hand_over(db, trouble.handed)
+    for uplink, obstacle in trouble.kept:
+        if obstacle:
+            ports = "all its ports" if trouble.handed and uplink in trouble.handed.failed else "its ports"
+            sentence = f"{failure_of(uplink)}, but this gateway cannot yield {ports}: {obstacle}"
         else:
             sentence = f"{failure_of(uplink)}, and this gateway has no standby that is known to be better off"
         yield _of_uplink(db, sentence, uplink)
 
-
-def _reasons_to_yield(db: Engine, trouble: Trouble) -> Iterator[Finding]:
-    if trouble.is_drained:
-        yield Finding("this gateway is drained, and has yielded its ports", host_facts.DrainedGateway())
-    for uplink in trouble.failed:
-        has_bridge = uplink.network not in trouble.bridgeless
-        failure = failure_of(uplink) if has_bridge else f"the physical network {uplink.network} has no bridge"
-        sentence = f"this gateway has yielded its ports, because {failure}; {STAYS_DEAD}"
-        yield _of_uplink(db, sentence, uplink)
-    for network in sorted({uplink.network for uplink in trouble.recovering}):
-        sentence = f"this gateway has yielded its ports until the physical network {network} has proved stable"
-        yield Finding(sentence, host_facts.RecoveringUplink())
-    if trouble.awaits_copies:
+    if trouble.awaits_copies or (trouble.handed and trouble.handed.awaits_copies):
         sentence = "this gateway has yielded its ports until it has copies of their connections"
         yield Finding(sentence, host_facts.AwaitedCopies())
     elif trouble.awaits_partners:
         sentence = "this gateway has yielded its ports until it has heard from the other gateways"
         yield Finding(sentence, host_facts.AwaitedCopies())
-    elif not (trouble.is_drained or trouble.failed or trouble.recovering):
-        sentence = "this gateway has yielded its ports until its uplinks have proved stable"
+
+
+def _reasons_to_hand_over(db: Engine, handed: Handed) -> Iterator[Finding]:
+    for uplink in handed.failed:
+        has_bridge = uplink.network not in handed.bridgeless
+        failure = failure_of(uplink) if has_bridge else f"the physical network {uplink.network} has no bridge"
+        sentence = f"{failure}, so this gateway has yielded its ports on that network; {STAYS_DEAD}"
+        yield _of_uplink(db, sentence, uplink)
+    if handed.awaits_copies:
+        return
+    for network in handed.recovering:
+        sentence = f"this gateway has yielded its ports on the physical network {network} until that has proved stable"
         yield Finding(sentence, host_facts.RecoveringUplink())
 
 
@@ -102,7 +150,8 @@ def _of_uplink(db: Engine, sentence: str, uplink: Uplink) -> Finding:
     if uplink.next_hop:
         return Finding(sentence, host_facts.SilentNextHop(), uplink.network)
     card = min((card.name for card in cards_of(db, uplink.network)), default=None)
-    return Finding(sentence, host_facts.LostCarrier(card), uplink.network)
+    behind = db.get(DeadBridge, card or "")
+    return Finding(sentence, host_facts.LostCarrier(behind.nic if behind else card), uplink.network)
 
 
 def gateway_state(db: Engine, copying: CopyingState | None, *, has_database: bool, has_flows: bool) -> GatewayState:
@@ -120,7 +169,8 @@ def gateway_state(db: Engine, copying: CopyingState | None, *, has_database: boo
     return GatewayState(
         is_drained=is_on(db, HostIds.ovn_gateway_drain),
         is_yielding=is_yielding(db),
-        is_blocked=trouble is not None and not is_yielding(db) and bool(trouble.obstacle or trouble.failed),
+        is_blocked=trouble is not None and not is_yielding(db) and bool(trouble.obstacle or trouble.kept),
+        has_handed_over=trouble is not None and trouble.handed is not None,
         has_database=has_database,
         has_flows=has_flows,
         findings=(*findings(db), *copying_findings(db)),
@@ -156,4 +206,4 @@ def _reason_to_stay(db: Engine, port: sb.PortBinding) -> str:
     duty = duty_of(db, port.uuid)
     if trouble is None or duty is None or not trouble.obstacle:
         return ""
-    return obstacle_of(db, duty) or "a gateway yields all its ports together, and others cannot move"
+    return obstacle_of(db, duty) or "a drained gateway yields all its ports together, and others cannot move"

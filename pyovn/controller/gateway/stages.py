@@ -1,4 +1,4 @@
-"""The stages through which a gateway goes, and the conditions for each step.
+"""The stages through which a gateway goes when it yields all its ports, and the conditions for each step.
 
 A drain goes SERVES, PREPARES, INTENDS, YIELDS, and its end goes on to RETURNS and SERVES. A gateway that has booted or
 was cut off begins at CUT_OFF instead, because another one may have its ports.
@@ -6,8 +6,8 @@ was cut off begins at CUT_OFF instead, because another one may have its ports.
 A gateway tells its successors that it intends to yield, and waits for their answers. If two gateways would yield to
 each other, at least one of them learns that, and the one whose name sorts first goes ahead.
 
-The planned moves wait for the copies of connections: a drain until the successors have them, and a return until this
-gateway has them. A failure never waits, and neither does a return while nobody serves the ports.
+The moves wait for the copies of connections: a drain until the successors have them, and a return until this gateway
+has them. A return does not wait while nobody serves the ports.
 """
 
 from __future__ import annotations
@@ -56,16 +56,16 @@ class Situation(NamedTuple):
     is_deaf: bool = False
     """Whether no session or no flows are there to hear such a partner."""
     has_reason: bool = False
-    """Whether the gateway is drained or restarts, or has a failed uplink that works on a standby."""
+    """Whether the gateway is drained or restarts."""
     has_obstacle: bool = False
     owes_copies: bool = False
-    """Whether the move is planned, and a successor lacks copies."""
+    """Whether a successor lacks copies."""
     is_agreed: bool = False
     """Whether all successors have heard of the intention to yield, and none goes first."""
     misses_partner: bool = False
     """Whether a successor that may have the ports has given no sign of life yet."""
     is_unprepared: bool = False
-    """Whether the gateway lacks copies, or does not know yet how it compares with a living successor."""
+    """Whether the gateway lacks copies, or has not settled yet which networks it hands over."""
     is_unserved: bool = False
     """Whether a successor has had the time to answer, but has neither done so nor claimed any of the ports."""
 

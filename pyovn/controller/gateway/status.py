@@ -9,9 +9,10 @@ from __future__ import annotations
 import struct
 from enum import IntEnum
 from typing import Annotated, NamedTuple
-from zlib import crc32
 
 import msgspec
+
+from pyovn.controller.facts import Handover
 
 ETHERTYPE = 0x88B5
 """The first of the two types that IEEE 802 leaves to local protocols."""
@@ -20,7 +21,9 @@ ADDRESSES = bytes.fromhex("0a0000000001 0a0000000002")
 VERSION = 1
 _HEADER = struct.Struct("!12sHBH")
 """The addresses, the Ethernet type, the version and the length of the message."""
-MAX_UNREACHED = 64
+MAX_UNREACHED = 24
+MAX_HANDOVERS = 32
+"""With these limits, a status fits into a tunnel with an MTU of 1280."""
 
 
 class Health(IntEnum):
@@ -57,9 +60,11 @@ class Status(msgspec.Struct, frozen=True, array_like=True):
     lacks_database: bool = False
     """Whether the southbound database has been out of reach for a while."""
     unreached: tuple[int, ...] = ()
-    """The `checksum` of the names of up to `MAX_UNREACHED` hosts to which BFD has been down for a while."""
+    """The checksums of the names of up to `MAX_UNREACHED` hosts to which BFD has been down for a while."""
     without_cards: tuple[str, ...] = ()
     """The physical networks whose bridges have no card. Their carriers count as up, because a host may route."""
+    handovers: Annotated[tuple[Handover, ...], msgspec.Meta(max_length=MAX_HANDOVERS)] | None = None
+    """None from 26.3.12, which follows no handovers."""
 
     def health(self, uplink: Uplink) -> Health | None:
         """None for a next hop that the gateway does not probe, and whose network has a carrier."""
@@ -81,10 +86,6 @@ class Message(msgspec.Struct, frozen=True, array_like=True):
     is_question: bool
     """Whether the receiver should answer with its own status."""
     status: Status
-
-
-def checksum(name: str) -> int:
-    return crc32(name.encode(errors="replace"))
 
 
 def build(message: Message) -> bytes:

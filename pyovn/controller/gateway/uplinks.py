@@ -15,11 +15,11 @@ from pyovn.controller.binding.duties import (
     network_of,
     router_port_of,
 )
-from pyovn.controller.gateway.probes import Probe, is_from_own_router, plugs_of, source_mac
-from pyovn.controller.gateway.settings import NextHop, next_hops
+from pyovn.controller.gateway.next_hops import NextHop, named_next_hops, next_hops
+from pyovn.controller.gateway.probes import Probe, is_from_logical_port, plugs_of, source_mac
 from pyovn.controller.gateway.status import Health, Uplink
 from pyovn.controller.host.patch import bridge_of
-from pyovn.controller.host.settings import bridge_mappings, is_on, may_yield
+from pyovn.controller.host.settings import bridge_mappings, is_on
 from pyovn.controller.pinctrl.request import Request
 from pyovn.core.machine import NEVER
 from pyovn.openflow.message import PacketOut
@@ -27,7 +27,7 @@ from pyovn.query import Engine, each, index, query, some
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.vswitch_settings import HostIds
 
-BLIP_S = 0.5
+BLIP_S = 0.2
 """A carrier is down when it has been lost for this long."""
 SETTLING_S = 2.0
 """How long a carrier that has returned stays doubtful. By then all gateways have noticed a common repair."""
@@ -46,11 +46,17 @@ class Card(NamedTuple):
     """None while ovs-vswitchd has not reported it, as after a restart of the host's database."""
 
 
+class DeadBridge(NamedTuple):
+    """The fact that a card leads to a Linux bridge whose NICs have no carrier. Keyed by the card's name."""
+
+    nic: str
+
+
 def _card(db: Engine, ref: str) -> Iterator[tuple[str, Card]]:
     row = db.get(vswitch.Interface, ref)
     if row is None:
         return
-    if row.error:
+    if row.error or db.get(DeadBridge, row.name):
         card = Card(row.name, has_carrier=False)
     elif row.link_state is None:
         card = Card(row.name, has_carrier=None)
@@ -66,6 +72,14 @@ _CARDS = index((some(vswitch.Interface, lambda row: row.type in CARD_TYPES), _ca
 
 def cards_of(db: Engine, network: str) -> tuple[Card, ...]:
     return _CARDS(db, bridge_of(db, network) or "")
+
+
+def _interface_names(db: Engine, network: str) -> Iterator[str]:
+    return (card.name for card in cards_of(db, network))
+
+
+CARD_NAMES = each((NETWORKS, _interface_names))
+"""The cards behind which a Linux bridge may be."""
 
 
 @query
@@ -111,8 +125,6 @@ class Carrier:
         self._changed_at = -NEVER
         self._losses: deque[float] = deque(maxlen=FLAPS)
         self._flaps_until = -NEVER
-        self.is_proven = False
-        """Whether the carrier has been up since this gateway has started, or was last away."""
 
     def note(self, now: float, *, is_present: bool) -> None:
         if is_present == self._is_present:
@@ -140,6 +152,10 @@ class Carrier:
         return min((at for at in (self._settles_at, self._flaps_until) if at > now), default=NEVER)
 
 
+def _uplink_of(next_hop: NextHop) -> Uplink:
+    return Uplink(next_hop.network, str(next_hop.address))
+
+
 class Uplinks:
     """The health of all uplinks."""
 
@@ -148,16 +164,16 @@ class Uplinks:
         self._carriers: dict[str, Carrier] = {}
         self._probes: dict[NextHop, Probe] = {}
 
-    def follow(self, now: float, *, is_away: bool) -> list[PacketOut]:
-        """Read the carriers; returns the probes that are due. A gateway is away while it is drained or cut off."""
-        self._follow_carriers(now, is_away=is_away)
+    def follow(self, now: float) -> list[PacketOut]:
+        """Read the carriers; returns the probes that are due."""
+        self._follow_carriers(now)
         self._follow_next_hops()
         packets: list[PacketOut] = []
         for probe in self._probes.values():
             packets += probe.tick(now)
         return packets
 
-    def _follow_carriers(self, now: float, *, is_away: bool) -> None:
+    def _follow_carriers(self, now: float) -> None:
         gained, lost = self._db.take(NETWORKS)
         for network in lost:
             del self._carriers[network]
@@ -167,8 +183,6 @@ class Uplinks:
             is_present = has_carrier(self._db, network)
             if is_present is not None:
                 carrier.note(now, is_present=is_present)
-            is_up = bool(is_present) and carrier.health(now) is Health.UP
-            carrier.is_proven = is_up or (carrier.is_proven and not is_away)
 
     def _follow_next_hops(self) -> None:
         known, self._probes = self._probes, {}
@@ -180,6 +194,7 @@ class Uplinks:
             probe = known.get(next_hop)
             if probe is None or (probe.plugs, probe.mac) != (plugs, mac):
                 probe = Probe(next_hop, plugs, mac)
+            probe.note_cards(len(cards_of(self._db, next_hop.network)))
             self._probes[next_hop] = probe
 
     def note_flows(self, *, are_installed: bool) -> None:
@@ -189,7 +204,7 @@ class Uplinks:
 
     def receive(self, request: Request, now: float) -> bool:
         """Handle a frame for a probe's MAC address; returns whether it is an answer."""
-        if is_from_own_router(self._db, request.frame):
+        if is_from_logical_port(self._db, request.frame):
             return False
         return any(probe.receive(request.frame, now) for probe in self._probes.values())
 
@@ -197,7 +212,7 @@ class Uplinks:
         """The health of each carrier and next hop. A next hop is no better than its carrier."""
         found = {Uplink(network): carrier.health(now) for network, carrier in self._carriers.items()}
         for next_hop, probe in self._probes.items():
-            uplink = Uplink(next_hop.network, str(next_hop.address))
+            uplink = _uplink_of(next_hop)
             found[uplink] = max(probe.health(now), found[uplink.carrier])
         return found
 
@@ -206,22 +221,20 @@ class Uplinks:
         return tuple(network for network in sorted(self._carriers) if not cards_of(self._db, network))
 
     def is_watched(self, uplink: Uplink) -> bool:
-        """Whether the uplink's failure is a reason to yield. The others only count against a successor.
-
-        A network that this host cannot have been serving needs no setting: it has no bridge, or no carrier yet.
-        """
-        if self.is_watched_by_setting(uplink):
-            return True
-        is_unproven = self._is_mapped(uplink.network) and not self._carriers[uplink.network].is_proven
-        return may_yield(self._db) and (is_unproven or uplink.network in self._db.items(BRIDGELESS))
-
-    def is_watched_by_setting(self, uplink: Uplink) -> bool:
+        """Whether the uplink's failure is a reason to yield. The others only count against a successor."""
         if uplink.next_hop:
             return True
-        return self._is_mapped(uplink.network) and is_on(self._db, HostIds.ovn_uplink_failover)
+        is_needed = uplink.network in dict(bridge_mappings(self._db)) or uplink.network in self._db.items(BRIDGELESS)
+        return is_needed and is_on(self._db, HostIds.ovn_uplink_failover)
 
-    def _is_mapped(self, network: str) -> bool:
-        return network in dict(bridge_mappings(self._db))
+    def is_expected_to_work(self, uplink: Uplink) -> bool:
+        """Whether the uplink's failure is worth a report even if no standby is better off.
+
+        A default route's next hop may never answer, and `pyovn problems` has its own check for a missing bridge.
+        """
+        if not uplink.next_hop:
+            return bridge_of(self._db, uplink.network) is not None
+        return any(uplink == _uplink_of(next_hop) for next_hop in named_next_hops(self._db))
 
     def due(self, now: float) -> float:
         carriers = (carrier.due(now) for carrier in self._carriers.values())

@@ -1,6 +1,7 @@
 """Decides when this gateway yields, and when it returns.
 
-In each turn, `Gateway` gathers the `Situation`, and takes the steps that the table in `stages.py` has for it.
+In each turn, `Gateway` reads the uplinks and the partners' statuses, and lets `handovers.py` follow them. It then
+gathers the `Situation`, and takes the steps that the table in `stages.py` has for it.
 """
 
 from __future__ import annotations
@@ -10,28 +11,28 @@ from typing import NamedTuple, Protocol
 
 from pyovn.controller.binding.duties import DUTIES
 from pyovn.controller.binding.ha import SESSIONS, PeerState, is_heard, is_yielding, peer_state
+from pyovn.controller.binding.leader import checksum, name_of
 from pyovn.controller.copying.zones import copies_connections
-from pyovn.controller.facts import COPYING, GATEWAY, Copying, LastingOutage, Yielding, process, store
-from pyovn.controller.gateway.causes import Causes
-from pyovn.controller.gateway.exchange import ANSWER_S, SILENCE_S, Exchange, Partner
-from pyovn.controller.gateway.report import Trouble
+from pyovn.controller.facts import COPYING, GATEWAY, Copying, Handover, LastingOutage, Yielding, process, store
+from pyovn.controller.gateway.exchange import ANSWER_S, SILENCE_S, Exchange, partner_of
+from pyovn.controller.gateway.handover_store import HandoverStore
+from pyovn.controller.gateway.handovers import OwnHandovers
+from pyovn.controller.gateway.reach import Reach
+from pyovn.controller.gateway.report import Handed, Trouble, kept_uplinks
 from pyovn.controller.gateway.stages import COPIES_S, REUNION_S, YIELDING, Situation, Stage, is_overdue, next_stage
-from pyovn.controller.gateway.status import MAX_UNREACHED, Health, Stance, Status, Uplink, checksum
+from pyovn.controller.gateway.status import MAX_UNREACHED, Health, Stance, Status, Uplink
 from pyovn.controller.gateway.succession import (
     AWAITED,
     NEXT_STANDBYS,
     OBEYING,
     OBSTACLES,
-    OWN,
     SUCCESSORS,
     UNRESPONSIVE,
-    Own,
     has_claimed,
-    name_of,
-    own_state,
     shows_life,
 )
 from pyovn.controller.gateway.uplinks import Uplinks
+from pyovn.controller.gateway.weakness import OWN, Own, own_state
 from pyovn.controller.host.grace import is_uncompiled
 from pyovn.controller.host.patch import bridge_of
 from pyovn.controller.host.settings import chassis_name, is_on, may_yield, wants_copies
@@ -87,14 +88,16 @@ class _Lasting:
 
 
 class Gateway:
-    """Keeps the facts `Yielding`, `Own` and `Trouble`."""
+    """Keeps the facts `Yielding`, `Handovers`, `Own` and `Trouble`."""
 
     def __init__(self, db: Engine, copies: Copies) -> None:
         self._db = db
         self._copies = copies
         self.uplinks = Uplinks(db)
         self.exchange = Exchange(db, first_serial=process(db).startup_ms)
-        self._causes = Causes(db)
+        self._reach = Reach(db)
+        self._handovers = OwnHandovers(db)
+        self.known_handovers = HandoverStore(db)
         self._database = _Lasting(holds=True)
         self._troubled = _Lasting(holds=False)
 
@@ -109,6 +112,8 @@ class Gateway:
         self._had_flows = False
         self.restarts_until = 0.0
         """Until this time, the gateway yields for a restart of its daemons, as in a drain."""
+        self.moves = 0
+        """A counter that grows whenever this gateway's decisions or its partners' may have moved ports."""
 
     def resume(self, now: float) -> None:
         """Go on where the previous process has stopped, before this one changes any BFD session.
@@ -118,23 +123,29 @@ class Gateway:
         if self._stage is not Stage.STARTS:
             return
         db = self._db
+        self.known_handovers.restore()
+        self._handovers.inherit(self.known_handovers.by_giver.get(self._name, frozenset()), now)
         if not may_yield(db):
             self._enter(Stage.IDLE, now)
             return
         interfaces = list(filter(None, (db.get(vswitch.Interface, ref) for ref in db.every(vswitch.Interface))))
         has_signal = any(BFDConfig.cpath_down(row.bfd) for row in interfaces)
         has_session = any(row.bfd_status.get("state") == "up" for row in interfaces)
-        if has_signal and not self._is_drained:
-            self._causes.inherit(now)
         is_cut_off = has_signal or (not has_session and self.may_be_replaced)
         self._enter(Stage.CUT_OFF if is_cut_off else Stage.IDLE, now)
         self._store_yielding()
 
-    def note_flows(self, *, is_connected: bool, are_installed: bool) -> None:
-        """Learn whether the switch is connected, and has all flows. This host speaks only after it has had both."""
+    def note_flows(self, now: float, *, is_connected: bool, are_installed: bool) -> list[PacketOut]:
+        """Learn whether the switch is connected, and has all flows; returns the frames to send.
+
+        This host speaks only after it has had both.
+        """
         if are_installed or not is_connected:
             self.has_flows = are_installed
             self.uplinks.note_flows(are_installed=are_installed)
+        if are_installed and self._handovers.finish():
+            return list(self.exchange.tell(self._status, now, asks=True))
+        return []
 
     def follow(self, now: float, *, has_database: bool) -> list[PacketOut]:
         """Bring the facts up to date; returns the frames to send."""
@@ -144,25 +155,48 @@ class Gateway:
             self._answers_by = now + ANSWER_S
         self._had_flows = self.has_flows
         if self._stage is Stage.IDLE and not self._is_needed(now):
+            self.known_handovers.replace({})
             return []
 
-        packets = self.uplinks.follow(now, is_away=self._is_drained or self._stage is Stage.CUT_OFF)
+        self._reach.follow(now)
+        packets = self.uplinks.follow(now)
         health = self.uplinks.health(now)
         watched = {uplink: state for uplink, state in health.items() if self.uplinks.is_watched(uplink)}
         store(db, Own, OWN, self._describe(health, watched, now))
         self.exchange.follow(now, can_hear=self._can_hear)
-        self._causes.follow(watched, now)
-
+        self._follow_handovers(watched, now)
         self._advance(now)
 
         has_bad_uplink = any(state is not Health.UP for state in watched.values())
         is_troubled = self.is_in_maintenance(now) or self._stage in YIELDING or has_bad_uplink
         self._troubled.note(now, holds=is_troubled)
         store(db, Trouble, GATEWAY, self._trouble(now))
-        frames = list(self.exchange.tell(self._status, now, asks=is_troubled))
-        # This comes last, because the next query has to follow it for all ports.
+        by_giver = self._handovers_by_giver()
+        asks = is_troubled or any(by_giver.values()) or bool(self._handovers.told)
+        frames = list(self.exchange.tell(self._status, now, asks=asks))
+
+        # These facts come last, because the next query has to follow them for all ports.
+        changes_signal = (self._stage in YIELDING) != is_yielding(db)
         self._store_yielding()
+        if self.known_handovers.replace(by_giver) or changes_signal:
+            self.moves += 1
         return packets + frames if self.has_flows else packets
+
+    def _follow_handovers(self, watched: dict[Uplink, Health], now: float) -> None:
+        handovers = self._handovers
+        for standby in handovers.unconfirmed:
+            if partner_of(self._db, standby).status and self.exchange.has_heard(standby, self._status):
+                handovers.confirm(standby, now)
+        awaits_copies = handovers.is_returning and self._copies_connections and self._copies.awaits_copies
+        handovers.follow(watched, now, awaits_copies=awaits_copies)
+
+    def _handovers_by_giver(self) -> dict[str, frozenset[Handover]]:
+        by_giver = {self._name: self._handovers.in_effect}
+        for partner, status in self.exchange.latest_statuses().items():
+            name = name_of(self._db, partner)
+            earlier = self.known_handovers.by_giver.get(name, frozenset())
+            by_giver[name] = earlier if status is None else frozenset(status.handovers or ())
+        return by_giver
 
     def due(self, now: float) -> float:
         """The next timer. A gateway in trouble keeps asking its partners, so its longer waits need none."""
@@ -177,7 +211,7 @@ class Gateway:
 
     @property
     def is_about_to_move(self) -> bool:
-        return self._stage in (Stage.PREPARES, Stage.INTENDS, Stage.RETURNS)
+        return self._stage in (Stage.PREPARES, Stage.INTENDS, Stage.RETURNS) or self._handovers.is_returning
 
     # The steps
 
@@ -211,20 +245,23 @@ class Gateway:
     def _situation(self, now: float) -> Situation:
         db = self._db
         states = {session.state for session in db.items(_SESSIONS)}
-        has_failure = self._causes.exist(now)
         return Situation(
             in_stage_s=now - self._entered_at,
             is_needed=self._is_needed(now),
             is_alone=states == {PeerState.DOWN} and not self._can_hear and self.may_be_replaced,
             is_deaf=not self._can_hear and self.may_be_replaced,
-            has_reason=has_failure or self.is_in_maintenance(now),
+            has_reason=self.is_in_maintenance(now),
             has_obstacle=bool(db.items(OBSTACLES)),
-            owes_copies=self._stage is Stage.PREPARES and not has_failure and self._owes_copies,
+            owes_copies=self._stage is Stage.PREPARES and self._owes_copies,
             is_agreed=all(map(self._agrees, db.items(SUCCESSORS))),
             misses_partner=bool(db.items(AWAITED)) and not self._was_last,
             is_unprepared=self._stage is Stage.RETURNS and self._is_unprepared,
             is_unserved=self._stage is Stage.RETURNS and now >= self._answers_by and bool(db.items(UNRESPONSIVE)),
         )
+
+    @property
+    def _name(self) -> str:
+        return chassis_name(self._db) or ""
 
     @property
     def _is_drained(self) -> bool:
@@ -280,20 +317,20 @@ class Gateway:
         if is_uncompiled(db) or any(shows_life(db, chassis) for chassis in db.items(AWAITED)):
             return True
         has_living_successor = any(shows_life(db, chassis) for chassis in db.items(SUCCESSORS))
-        if has_living_successor and own_state(db).is_doubtful:
+        if has_living_successor and (own_state(db).is_doubtful or self._handovers.unconfirmed):
             return True
         return self._copies_connections and self._copies.awaits_copies
 
     def _agrees(self, successor: str) -> bool:
         """Whether a successor has heard of this host's intention, and does not itself yield first."""
-        partner = self._db.get(Partner, successor)
-        if partner is None or partner.status is None:
+        partner = partner_of(self._db, successor)
+        if partner.status is None:
             # Only a preferred gateway may be silent. It has the ports already.
             return True
         if not self.exchange.has_heard(successor, self._status):
             return False
         if partner.status.stance is Stance.INTENDS:
-            return (chassis_name(self._db) or "") < name_of(self._db, successor)
+            return self._name < name_of(self._db, successor)
         return partner.status.stance is Stance.SERVES
 
     # The descriptions for the partners and for the user
@@ -305,16 +342,16 @@ class Gateway:
             stance = Stance.INTENDS
         elif self._stage in YIELDING:
             stance = Stance.YIELDS
-        return replace(own_state(self._db).status, stance=stance)
+        return replace(own_state(self._db).status, stance=stance, handovers=self._handovers.told)
 
     def _describe(self, health: dict[Uplink, Health], watched: dict[Uplink, Health], now: float) -> Own:
-        """This host's status, without its stance."""
+        """This host's status, without its stance and its handovers."""
         told = []
         for uplink, state in sorted(health.items()):
             if uplink.next_hop or state is not Health.UP:
                 told.append((uplink, state))
         is_lasting = now >= self._database.since + DATABASE_S
-        unreached = sorted(self._db.every(LastingOutage))[:MAX_UNREACHED]
+        unreached = self._reach.unreached(now)[:MAX_UNREACHED]
         status = Status(
             uplinks=tuple(told),
             lacks_database=is_lasting and not self._database.holds,
@@ -324,29 +361,42 @@ class Gateway:
         down = [uplink for uplink, state in sorted(watched.items()) if state is Health.DOWN]
         # The next hops behind a lost carrier are no failures of their own.
         failed = tuple(uplink for uplink in down if not uplink.next_hop or uplink.carrier not in down)
-        return Own(status, failed, is_lasting and self._database.holds, Health.DOUBTFUL in watched.values())
+        has_database = is_lasting and self._database.holds
+        return Own(status, failed, has_database, Health.DOUBTFUL in watched.values(), self._reach.newly_reached)
 
     def _trouble(self, now: float) -> Trouble | None:
         """The state to report. A gateway that does not yield first gives its partners time to answer."""
         db = self._db
-        failed = own_state(db).failed
+        handed = self._handed()
         if self._stage in YIELDING:
-            return self._reasons_to_yield(failed, now)
-        # An uplink that no setting names is worth a report only if this gateway leaves its ports because of it.
-        failed = tuple(filter(self.uplinks.is_watched_by_setting, failed))
-        if now < self._troubled.since + SILENCE_S or not (self.is_in_maintenance(now) or failed):
+            return self._reasons_to_yield(handed, now)
+        if now < self._troubled.since + SILENCE_S:
+            return Trouble(handed=handed) if handed else None
+        kept = tuple(kept_uplinks(db, self.uplinks.is_expected_to_work, handed))
+        is_in_maintenance = self.is_in_maintenance(now)
+        if not (is_in_maintenance or kept or handed):
             return None
-        return Trouble(self._is_drained, failed, obstacle=min(db.items(OBSTACLES), default=""))
+        obstacle = min(db.items(OBSTACLES), default="") if is_in_maintenance else ""
+        return Trouble(self._is_drained, obstacle, handed, kept)
 
-    def _reasons_to_yield(self, failed: tuple[Uplink, ...], now: float) -> Trouble | None:
+    def _handed(self) -> Handed | None:
+        networks = self._handovers.networks
+        if not networks:
+            return None
+        causes = sorted(uplink for uplink in self._handovers.stable_at if uplink.network in networks)
+        involved = {part for uplink in causes for part in (uplink, uplink.carrier)}
+        failed = tuple(uplink for uplink in own_state(self._db).failed if uplink in involved)
+        unstable = {uplink.network for uplink in causes} or networks
+        recovering = unstable - {uplink.network for uplink in failed}
+        bridgeless = frozenset(network for network in networks if bridge_of(self._db, network) is None)
+        return Handed(failed, tuple(sorted(recovering)), bridgeless, awaits_copies=self._handovers.is_returning)
+
+    def _reasons_to_yield(self, handed: Handed | None, now: float) -> Trouble | None:
         db = self._db
-        if self._is_drained or self._causes.exist(now):
-            dead = {uplink.network for uplink in failed}
-            recovering = tuple(uplink for uplink in sorted(self._causes.stable_at) if uplink.network not in dead)
-            bridgeless = frozenset(network for network in dead if bridge_of(db, network) is None)
-            return Trouble(self._is_drained, failed, recovering, bridgeless=bridgeless)
+        if self._is_drained:
+            return Trouble(is_drained=True, handed=handed)
         if now < self.restarts_until or not db.items(DUTIES):
             return None
         has_source = any(copies_connections(db, chassis) for chassis in db.items(NEXT_STANDBYS))
         awaits_copies = self._stage is Stage.RETURNS and self._copies_connections and has_source
-        return Trouble(is_drained=False, failed=(), awaits_copies=awaits_copies, awaits_partners=not awaits_copies)
+        return Trouble(handed=handed, awaits_copies=awaits_copies, awaits_partners=not awaits_copies)

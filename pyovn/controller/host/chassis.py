@@ -6,13 +6,14 @@ import logging
 from collections.abc import Iterator, Mapping
 
 from pyovn.catalogue.hosts import CANARY
-from pyovn.controller.facts import COPYING, SWITCH, Copying, SwitchFeatures, process
+from pyovn.controller.facts import COPYING, SWITCH, Copying, OwnSwitch, SwitchFeatures, process
 from pyovn.controller.host.settings import (
     Encapsulation,
     bridge_mappings,
     chassis_name,
     encapsulations,
     integration_bridge,
+    is_gateway,
     is_on,
     may_yield,
     open_vswitch,
@@ -58,7 +59,7 @@ _ECHOED: dict[str, str] = {
 }
 """Settings of the host that are copied to Chassis, with their defaults."""
 
-_OPTIONAL = {ChassisConfig.may_yield, ChassisConfig.copies_connections}
+_OPTIONAL = {ChassisConfig.may_yield, ChassisConfig.copies_connections, ChassisConfig.fast_bfd}
 """The keys that exist only with certain settings."""
 
 _WRITTEN_BY_OTHERS = (ChassisConfig.is_remote, ChassisConfig.is_vtep)
@@ -75,6 +76,8 @@ def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
     settings = {key: setting(db, key) or default for key, default in _ECHOED.items()}
     if may_yield(db):
         settings[ChassisConfig.may_yield] = "true"
+    if sends_bfd_fast(db):
+        settings[ChassisConfig.fast_bfd] = "true"
     if wants_copies(db) and _can_copy(db):
         settings[ChassisConfig.copies_connections] = "true"
     return tuple(
@@ -98,6 +101,12 @@ def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
             ChassisConfig.ovn_copy_connections: "true" if is_on(db, HostIds.ovn_copy_connections) else "false",
         }.items()
     )
+
+
+@query
+def sends_bfd_fast(db: Engine) -> bool:
+    """Whether other hosts may ask this gateway for more BFD packets (`binding/bfd_timers.py`)."""
+    return may_yield(db) and is_gateway(db) and db.get(OwnSwitch, SWITCH) is not None
 
 
 def _can_copy(db: Engine) -> bool:

@@ -180,9 +180,9 @@ def wants_copies(db: Engine) -> bool:
 @query
 def may_yield(db: Engine) -> bool:
     """Whether a setting lets this gateway yield its ports (`gateway/`)."""
-    has_next_hops = bool(listed(setting(db, HostIds.ovn_uplink_probe)))
-    flags = (HostIds.ovn_uplink_failover, HostIds.ovn_gateway_drain)
-    return has_next_hops or any(is_on(db, flag) for flag in flags) or wants_copies(db)
+    if listed(setting(db, HostIds.ovn_uplink_probe)) or is_on(db, HostIds.ovn_gateway_drain):
+        return True
+    return wants_copies(db) or (is_on(db, HostIds.ovn_uplink_failover) and is_gateway(db))
 
 
 def _announcing(_: Engine, ref: str) -> Iterator[tuple[str, bool]]:

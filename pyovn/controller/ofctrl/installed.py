@@ -221,6 +221,11 @@ class OpenFlowSession:
         return self._extensions.result if self._extensions else None
 
     @property
+    def is_pyovn(self) -> bool:
+        """Whether the latest session's switch has described itself as pyovn's."""
+        return self._extensions is not None and self._extensions.is_pyovn
+
+    @property
     def is_busy(self) -> bool:
         """Whether the wanted flows are being compared or sent, and must not change."""
         return self.is_sending or self.phase is Phase.SURVEY
@@ -441,8 +446,7 @@ class OpenFlowSession:
 
     def _can_survey(self) -> bool:
         """Whether the switch is likely to survive a request for its groups (see `large_groups.py`)."""
-        is_pyovn = self._extensions is not None and self._extensions.is_pyovn
-        return is_pyovn or self.largest_group() <= MAX_COUNTED_BUCKETS
+        return self.is_pyovn or self.largest_group() <= MAX_COUNTED_BUCKETS
 
     def _begin_survey(self) -> None:
         self.phase = Phase.SURVEY

@@ -10,9 +10,11 @@ import logging
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from pyovn.controller.binding.hot_standby import condition_of
 from pyovn.controller.binding.links import is_peered, peer_of, port_ref
 from pyovn.controller.binding.local_datapaths import leads_on
 from pyovn.controller.binding.ports import is_here
+from pyovn.controller.binding.standby_bits import Condition, reload_rules
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import setting
 from pyovn.controller.physical.ports import (
@@ -51,7 +53,7 @@ DESTINATIONS = {4: (0x0800, "ip_dst"), 6: (0x86DD, "ipv6_dst")}
 class RouterPort(NamedTuple):
     """A router port that is attached to a logical switch with a localnet port.
 
-    `is_gateway` is true if this host is the port's active gateway.
+    `is_gateway` is true if this host is the port's active gateway, and has no hot standby for it.
     """
 
     ref: str
@@ -62,6 +64,8 @@ class RouterPort(NamedTuple):
     subnets: tuple[IpAddress, ...]
     is_bridged: bool
     """Whether this host is the gateway, and other hosts redirect packets to it through the physical network."""
+    gateway_if: tuple[Condition, ...]
+    """With a hot standby, the one condition under which this host is the gateway."""
 
 
 def _router_port(db: Engine, ref: str) -> Iterator[tuple[str, RouterPort]]:
@@ -80,12 +84,15 @@ def _router_port(db: Engine, ref: str) -> Iterator[tuple[str, RouterPort]]:
         return
 
     redirect = port_ref(db, f"cr-{router.logical_port}")
-    is_gateway = redirect is not None and is_here(db, redirect)
+    condition = condition_of(db, redirect) if redirect else None
+    is_gateway = redirect is not None and condition is None and is_here(db, redirect)
     is_centralized = redirect is not None or row.type != PATCH
     subnets = tuple(IpAddress(ip.version, ip.number & ip.mask, ip.length) for ip in addresses.ips)
     resident = db.get(sb.PortBinding, redirect) if redirect and is_gateway else None
     is_bridged = resident is not None and resident.options.get(PortOptions.redirect_type) == "bridged"
-    yield row.datapath, RouterPort(router.uuid, addresses.mac, is_gateway, is_centralized, subnets, is_bridged)
+    gateway_if = (condition,) if condition else ()
+    port = RouterPort(router.uuid, addresses.mac, is_gateway, is_centralized, subnets, is_bridged, gateway_if)
+    yield row.datapath, port
 
 
 ROUTER_PORTS = index((some(sb.PortBinding, is_peered), _router_port))
@@ -117,10 +124,18 @@ def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
     routers = sorted(ROUTER_PORTS(db, row.datapath), key=lambda router: (router.is_centralized, router.mac, router.ref))
     if routers:
         yield from _input_rules(db, row, keys, plug, routers)
+    if chassis_mac is None:
+        return
+    if any(router.gateway_if for router in routers):
+        yield from reload_rules(db, OFTable.LOGICAL_TO_PHYSICAL)
     for router in routers:
         # Keep the source MAC address of a gateway, because the physical network must learn it.
-        if chassis_mac is not None and not router.is_gateway:
+        if not router.is_gateway:
             yield _output_rule(keys, plug, router, chassis_mac)
+        for condition in router.gateway_if:
+            match = condition.restrict(keys.match(OUTPORT, eth_src=router.mac))
+            unchanged = (*plug.tagging, Output(plug.ofport), *plug.untagging)
+            yield Rule(OFTable.LOGICAL_TO_PHYSICAL, 160, match, unchanged, keys.cookie)
 
 
 def _senders(routers: Sequence[RouterPort]) -> Iterator[tuple[int, dict[str, Asked], RouterPort]]:

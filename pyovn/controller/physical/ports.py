@@ -6,18 +6,15 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.addresses import first_mac
-from pyovn.controller.binding.ha import members_of
-from pyovn.controller.binding.links import peer_of, port_ref
+from pyovn.controller.binding.links import peer_of
 from pyovn.controller.binding.local_datapaths import datapath_key, datapath_name, is_local
 from pyovn.controller.binding.ports import is_here, is_main, parent_name
 from pyovn.controller.facts import zone_number
-from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.interfaces import PATCHES, TUNNELS_TO, VTEP, interface_of, ofport
 from pyovn.controller.lflow.names import FIRST_GROUP
 from pyovn.controller.network import is_enabled
 from pyovn.controller.physical.drops import drop
 from pyovn.controller.physical.remote_ports import RemoteBinding, copies, encap_number, remote_bindings
-from pyovn.controller.physical.tunnels import TunnelPath, encap, tunnel_to
 from pyovn.controller.rule import Rule, bits, cookie_of, move, put, resubmit
 from pyovn.controller.tables import (
     DNAT_ZONE,
@@ -30,15 +27,15 @@ from pyovn.controller.tables import (
     LogicalFlag,
     OFTable,
 )
-from pyovn.logical.hosts import is_bridged, needs_tunnel
+from pyovn.logical.hosts import needs_tunnel
 from pyovn.openflow import ports
-from pyovn.openflow.action import Actions, Bundle, Clone, CtClear, Output, Pop, PopVlan, Push, PushVlan
+from pyovn.openflow.action import Actions, Clone, CtClear, Output, Pop, PopVlan, Push, PushVlan
 from pyovn.openflow.fields import whole
 from pyovn.openflow.match import Asked, Match
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchConfig, SwitchPortOptions
-from pyovn.schemas.sb_settings import GlobalOptions, PortOptions
+from pyovn.schemas.sb_settings import GlobalOptions
 
 # The types of Port_Binding rows.
 VIF = ""
@@ -193,7 +190,7 @@ def plug_of(db: Engine, ref: str) -> Plug | None:
 
 
 def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
-    """All physical flows of one port."""
+    """All physical flows of one port, unless it is a chassisredirect port (`redirect.py`)."""
     row = db.get(sb.PortBinding, ref)
     keys = port_keys(db, ref)
     if row is None or keys is None:
@@ -206,12 +203,10 @@ def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
         # names it.
         is_migrating = bool(row.additional_chassis) or (is_here(db, ref) and not is_main(db, ref))
         other_hosts = remote_bindings(db, ref) if is_migrating else ()
-        yield from _tunnel_rules(db, keys, other_hosts)
+        yield from tunnel_rules(db, keys, other_hosts)
     elif row.type == PATCH or (row.type == L3GATEWAY and is_here(db, ref)):
         yield from _patch_rules(db, ref, keys)
-    elif row.type == REDIRECT:
-        yield from _redirect_rules(db, row, keys)
-    else:
+    elif row.type != REDIRECT:
         yield from _remote_rules(db, row, keys)
 
     if row.type == EXTERNAL:
@@ -367,10 +362,10 @@ def _remote_rules(db: Engine, row: sb.PortBinding, keys: PortKeys) -> Iterator[R
     # For a port behind a VTEP gateway, clear `in_port`, because a reply may have to leave through the tunnel that the
     # request came from.
     before = (put("in_port", ports.NONE),) if row.type == VTEP else ()
-    yield from _tunnel_rules(db, keys, bindings, before=before, returns=is_function(row))
+    yield from tunnel_rules(db, keys, bindings, before=before, returns=is_function(row))
 
 
-def _tunnel_rules(
+def tunnel_rules(
     db: Engine, keys: PortKeys, bindings: tuple[RemoteBinding, ...], *, before: Actions = (), returns: bool = False
 ) -> Iterator[Rule]:
     """The flows that tunnel a packet to each chassis in `bindings`, then deliver it locally.
@@ -418,87 +413,3 @@ def _external_rules(db: Engine, row: sb.PortBinding, keys: PortKeys) -> Iterator
         match = localnet_keys.match(OUTPORT, **{FLAGS: (flag, flag)}, eth_dst=mac)
         cleared = tuple(put(register, 0) for register in LOGICAL_REGISTERS)
         yield Rule(OFTable.CHECK_LOOPBACK, 170, match, (*cleared, resubmit(OFTable.EGRESS)), localnet_keys.cookie)
-
-
-def _redirect_rules(db: Engine, row: sb.PortBinding, keys: PortKeys) -> Iterator[Rule]:
-    """The flows of a chassisredirect port.
-
-    The active chassis outputs to the distributed port; other hosts tunnel to the active chassis.
-    """
-    if is_here(db, row.uuid):
-        distributed = port_ref(db, PortOptions.distributed_port(row.options))
-        router_port = db.get(sb.PortBinding, distributed) if distributed else None
-        if router_port is not None:
-            # Clear the input port, because the packet may have to leave by the physical network that it came from.
-            clear_in_port = put("in_port", ports.NONE)
-            actions = (
-                put(OUTPORT, router_port.tunnel_key),
-                *zones(db, router_port.uuid),
-                clear_in_port,
-                resubmit(OFTable.CHECK_LOOPBACK),
-            )
-            yield Rule(OFTable.LOCAL_OUTPUT, 100, keys.match(OUTPORT), actions, keys.cookie)
-        return
-    if is_bridged(row):
-        yield from _bridged_redirect_rules(db, row, keys)
-        return
-    if is_single(db, row.uuid):
-        gateways = tuple(RemoteBinding(chassis) for chassis in other_gateways(db, row.uuid))
-        yield from _tunnel_rules(db, keys, gateways)
-        return
-
-    members = gateway_tunnels(db, row.uuid)
-    if members:
-        choice = Bundle("eth_src", 0, "active_backup", tuple(tunnel.ofport for tunnel in members))
-        outputs = (*encap(members[0].type, keys.datapath, keys.port), choice)
-        yield Rule(OFTable.REMOTE_OUTPUT, 100, keys.match(OUTPORT), outputs, keys.cookie)
-
-
-def _bridged_redirect_rules(db: Engine, row: sb.PortBinding, keys: PortKeys) -> Iterator[Rule]:
-    """The flow that sends to the gateway over the physical network (`redirect-type=bridged`)."""
-    distributed = port_ref(db, PortOptions.distributed_port(row.options))
-    if distributed is None:
-        return
-    router_port = db.get(sb.PortBinding, distributed)
-    peer = peer_of(db, distributed)
-    switch_port = db.get(sb.PortBinding, peer) if peer else None
-    if router_port is None or switch_port is None:
-        return
-    localnet = localnet_of(db, switch_port.datapath)
-    localnet_keys = any_port_keys(db, localnet) if localnet else None
-    mac = first_mac(router_port.mac)
-    if localnet_keys is None or mac is None:
-        return
-
-    actions = (
-        put("eth_src", mac),
-        put("metadata", localnet_keys.datapath),
-        put(OUTPORT, localnet_keys.port),
-        resubmit(OFTable.LOGICAL_TO_PHYSICAL),
-    )
-    yield Rule(OFTable.LOCAL_OUTPUT, 100, keys.match(OUTPORT), actions, keys.cookie)
-
-
-@query
-def is_single(db: Engine, ref: str) -> bool:
-    """Whether the port's HA chassis group has a single member."""
-    row = db.get(sb.PortBinding, ref)
-    group = db.get(sb.HAChassisGroup, row.ha_chassis_group) if row and row.ha_chassis_group else None
-    return group is not None and len(group.ha_chassis) == 1
-
-
-def other_gateways(db: Engine, ref: str) -> Iterator[str]:
-    """The other members of the port's HA chassis group, in order of preference."""
-    row = db.get(sb.PortBinding, ref)
-    own_chassis = chassis_ref(db)
-    if row is None or not row.ha_chassis_group:
-        return
-    for member in members_of(db, row.ha_chassis_group):
-        if member.chassis != own_chassis:
-            yield member.chassis
-
-
-@query
-def gateway_tunnels(db: Engine, ref: str) -> tuple[TunnelPath, ...]:
-    """The tunnels to the chassis in `other_gateways`."""
-    return tuple(tunnel for chassis in other_gateways(db, ref) if (tunnel := tunnel_to(db, chassis, None)))

@@ -19,7 +19,6 @@ network.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 from typing import NamedTuple
@@ -30,6 +29,7 @@ from pyovn.controller.binding.local_datapaths import datapath_key, is_local
 from pyovn.controller.binding.ports import is_active, is_here, is_main
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import setting
+from pyovn.controller.lflow.residence import RESIDENT
 from pyovn.controller.physical.neighbors import RouterLink, routers_of
 from pyovn.controller.physical.ports import L3GATEWAY, PATCH, VIF, localnet_of, port_keys
 from pyovn.controller.pinctrl.frame import ARP, ethernet
@@ -40,7 +40,7 @@ from pyovn.controller.pinctrl.timers import Timers
 from pyovn.controller.tables import LogicalFlag
 from pyovn.core.machine import NEVER
 from pyovn.core.number import whole_number
-from pyovn.logical.lexer import STRING_LITERAL, unquote
+from pyovn.logical.lexer import unquote
 from pyovn.openflow.message import PacketOut
 from pyovn.packet.address import format_ipv4, format_ipv6, format_mac
 from pyovn.packet.address_list import parse_address_list
@@ -51,6 +51,8 @@ from pyovn.schemas.vswitch_settings import HostIds
 
 FIRST_S, LAST_S = 1.0, 16.0
 """In seconds: the first interval, which doubles each time, and the interval at which announcements stop."""
+LAST_WORD_S = 0.3
+"""A standby that is cut off takes over until it notices that. Our announcements follow its own by this time."""
 FLOODS_A_SECOND, FLOOD_BURST = 2.0, 16.0
 """The rate and burst size for GARPs and RARPs that are also flooded to this host's ports. Any others go only to the
 physical network.
@@ -63,7 +65,6 @@ RARP = 0x8035
 REQUEST = 1
 REVERSE_REQUEST = 3
 BROADCAST = b"\xff" * 6
-RESIDENT = re.compile(rf"is_chassis_resident\(({STRING_LITERAL})\)")
 
 
 class Garp(NamedTuple):
@@ -84,7 +85,7 @@ def _announced(db: Engine, ref: str) -> Iterator[Garp]:
     if row is None or not is_local(db, row.datapath) or localnet_of(db, row.datapath) is None:
         return
     key = datapath_key(db, row.datapath)
-    if key is None or _is_disabled(db, row):
+    if key is None or is_disabled(db, row):
         return
     owned = _machine(db, row) if row.type == VIF else _translated(db, row)
     for resident, addresses in owned:
@@ -94,7 +95,7 @@ def _announced(db: Engine, ref: str) -> Iterator[Garp]:
             yield Garp(key, row.tunnel_key, addresses.mac, ip, resident, is_ipv6=True)
 
 
-def _is_disabled(db: Engine, row: sb.PortBinding) -> bool:
+def is_disabled(db: Engine, row: sb.PortBinding) -> bool:
     """Whether the port, or the router behind it, has `disable_garp_rarp`."""
     peer = db.get(sb.PortBinding, peer_of(db, row.uuid) or "")
     router = db.get(sb.DatapathBinding, peer.datapath) if peer else None
@@ -114,13 +115,18 @@ def _by_resident(_: Engine, of: Garp) -> Iterator[tuple[str, Garp]]:
 _BY_RESIDENT = index((ANNOUNCED, _by_resident))
 
 
+class _Session(NamedTuple):
+    is_up: bool
+    flaps: tuple[str, ...]
+
+
 class _Rival(NamedTuple):
     """Another chassis that may announce the addresses of a port: it has claimed the port, or is a standby."""
 
     resident: str
     chassis: str
-    session: tuple[bool, tuple[str, ...]] | None = None
-    """For a standby, whether its BFD session is up, and how often that has changed."""
+    session: _Session | None = None
+    """The BFD session with a standby."""
 
 
 def _rivals(db: Engine, resident: str) -> Iterator[_Rival]:
@@ -134,7 +140,9 @@ def _rivals(db: Engine, resident: str) -> Iterator[_Rival]:
         return
     for member in members_of(db, row.ha_chassis_group):
         if member.chassis != ours:
-            yield _Rival(resident, member.chassis, (is_alive(db, member.chassis), flap_count(db, member.chassis)))
+            yield _Rival(
+                resident, member.chassis, _Session(is_alive(db, member.chassis), flap_count(db, member.chassis))
+            )
 
 
 RIVALS = each((_BY_RESIDENT, _rivals))
@@ -212,12 +220,19 @@ def _translated(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresse
     """
     if row.type != PATCH and not (row.type == L3GATEWAY and is_here(db, row.uuid)):
         return
+    for resident, addresses in nat_addresses(db, row):
+        is_at_home = row.type == L3GATEWAY if resident == row.uuid else is_active(db, resident)
+        if is_at_home:
+            yield resident, addresses
+
+
+def nat_addresses(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresses]]:
+    """The valid entries of `nat_addresses`, each with the Port_Binding that it names, or else with the row itself."""
     for text in row.nat_addresses:
         named = RESIDENT.search(text)
         resident = port_ref(db, unquote(named[1])) if named else row.uuid
         addresses = parse_addresses(RESIDENT.sub("", text))
-        at_home = resident is not None and (row.type == L3GATEWAY if named is None else is_active(db, resident))
-        if addresses and resident and at_home:
+        if addresses and resident:
             yield resident, addresses
 
 
@@ -231,18 +246,21 @@ def parse_addresses(text: str) -> Addresses | None:
     return Addresses(parsed.mac, ipv4, ipv6)
 
 
-def announcement(of: Garp, *, floods: bool = True) -> PacketOut:
-    """The packet: gratuitous ARP, a neighbor advertisement, or RARP without an IP address."""
+def announcement_frame(of: Garp) -> bytes:
+    """Gratuitous ARP, a neighbor advertisement, or RARP without an IP address."""
     mac = of.mac.to_bytes(6, "big")
     fixed = b"\0\x01\x08\0\x06\x04"
     if of.ip is None:
-        frame = ethernet(BROADCAST, mac, RARP, fixed + REVERSE_REQUEST.to_bytes(2, "big") + (mac + bytes(4)) * 2)
-    elif of.is_ipv6:
-        frame = unsolicited_advertisement(mac, of.ip)
-    else:
-        ip = of.ip.to_bytes(4, "big")
-        frame = ethernet(BROADCAST, mac, ARP, fixed + REQUEST.to_bytes(2, "big") + mac + ip + bytes(6) + ip)
-    return enter(frame, of.datapath, of.port, 0 if floods else int(LogicalFlag.PHYSICAL_NETWORK_ONLY))
+        return ethernet(BROADCAST, mac, RARP, fixed + REVERSE_REQUEST.to_bytes(2, "big") + (mac + bytes(4)) * 2)
+    if of.is_ipv6:
+        return unsolicited_advertisement(mac, of.ip)
+    ip = of.ip.to_bytes(4, "big")
+    return ethernet(BROADCAST, mac, ARP, fixed + REQUEST.to_bytes(2, "big") + mac + ip + bytes(6) + ip)
+
+
+def announcement(of: Garp, *, floods: bool = True) -> PacketOut:
+    flags = 0 if floods else int(LogicalFlag.PHYSICAL_NETWORK_ONLY)
+    return enter(announcement_frame(of), of.datapath, of.port, flags)
 
 
 class _Writes(NamedTuple):
@@ -269,7 +287,10 @@ class GarpSender:
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The announcements that are due."""
-        self.start_again({rival.resident for rival in self._db.take(RIVALS).lost}, now)
+        changed = self._db.take(RIVALS).lost
+        silenced = {rival.resident for rival in changed if rival.session and rival.session.is_up}
+        self.start_again({rival.resident for rival in changed} - silenced, now)
+        self.start_again(silenced, now + LAST_WORD_S)
         self._queue_expired(now)
         for of, times in self._take_batch(now):
             yield announcement(of, floods=self._may_flood(now))
@@ -278,11 +299,11 @@ class GarpSender:
             if for_ever or wait_s < limit:
                 self._timers.schedule(of, now + min(wait_s, limit))
 
-    def start_again(self, ports: Iterable[str], now: float) -> None:
+    def start_again(self, ports: Iterable[str], at: float) -> None:
         """Repeat the announcements of the addresses that reside on these Port_Bindings."""
         for port in sorted(ports):
             for of in _BY_RESIDENT(self._db, port):
-                if self._timers.start_again(of, now):
+                if self._timers.start_again(of, at):
                     self._others.pop(of, None)
 
     def _queue_expired(self, now: float) -> None:

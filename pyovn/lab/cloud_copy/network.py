@@ -10,6 +10,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from ipaddress import IPv4Address
 
+from pyovn.catalogue.hosts import runs_pyovn
 from pyovn.core.arguments import text_of
 from pyovn.core.mistake import Failed, Mistake
 from pyovn.diagnostics.model.database.fetch import fetch_in
@@ -60,6 +61,15 @@ _MAYBE_ADDRESS = re.compile(r"\d+\.\d+\.\d+\.\d+|[0-9a-fA-F]*:[0-9a-fA-F:]*:[0-9
 
 HEALTH_CHECK_S = 60
 """The longest wait for the health checks of a backend that has just started, in simulated time."""
+
+
+def _gateway_settings(chassis: sb.Chassis) -> dict[str, str]:
+    """A copy's gateways yield only where the real ones do. Upstream's ovn-controller never does."""
+    stated = chassis.other_config if runs_pyovn(chassis) else {}
+    flags = (ChassisConfig.ovn_uplink_failover, ChassisConfig.ovn_copy_connections)
+    settings: dict[str, str] = {key: stated.get(key, "false") for key in flags}
+    settings[ChassisConfig.ovn_uplink_probe] = ChassisConfig.ovn_uplink_probe(stated)
+    return settings
 
 
 class CloudCopy(Network):
@@ -701,6 +711,7 @@ class CloudCopy(Network):
         address = self._tunnel_address(encaps)
         node = self.node(name, address)
         settings: dict[str, str] = {key: chassis.other_config.get(key, "") for key in ECHOED_SETTINGS}
+        settings |= _gateway_settings(chassis)
         settings |= {
             "system-id": chassis.name,
             "hostname": chassis.hostname,

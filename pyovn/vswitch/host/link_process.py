@@ -40,6 +40,7 @@ from pyovn.vswitch.model.bfd_monitor import InterfaceSession
 from pyovn.vswitch.model.link_sessions import BondSession, LinkSessions, Received, SetBfd, State
 
 TITLE = "pyovn-links"
+HIGHEST_PRIORITY = -20
 MAX_WAITING = 1024
 """The maximum number of received packets, and of frames to send, that wait for the main loop. The latest are kept."""
 MAX_ORIGINS = 65536
@@ -53,6 +54,9 @@ PAUSE_S = 0.05
 def main(channel: int, parent_stat: int) -> None:
     """Run until ovs-vswitchd ends. The arguments are descriptors: a socket to ovs-vswitchd, and its /proc/PID/stat."""
     set_title(TITLE)
+    # A gateway that is late with three packets loses its routers, so no other load on the host may delay them.
+    with suppress(PermissionError):
+        os.setpriority(os.PRIO_PROCESS, 0, HIGHEST_PRIORITY)
     # These signals often go to a whole process group or service. Leave it to ovs-vswitchd to end this process.
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.SIG_IGN)

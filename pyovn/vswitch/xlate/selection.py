@@ -174,11 +174,14 @@ def _selected(xlate: Xlate, group: GroupMod, live: list[Bucket]) -> Sequence[Buc
 
 def live_member(xlate: Xlate, action: Bundle) -> int:
     """The port chosen by a `bundle` action; NONE if no member is live."""
+    if action.algorithm == "active_backup":
+        for number in action.members:
+            if _is_up(xlate, number):
+                return number
+        return ports.NONE
     live = [number for number in action.members if _is_up(xlate, number)]
     if not live:
         return ports.NONE
-    if action.algorithm == "active_backup":
-        return live[0]
     if action.fields == DP_HASH:
         chosen, mask = choose((1,) * len(live), xlate.flow[slot.DP_HASH])
         consult(xlate, slot.DP_HASH, mask)

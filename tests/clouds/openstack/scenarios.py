@@ -562,14 +562,13 @@ def test_gateway_fails_over_and_neutron_reports_its_agent_as_dead(site, cloud, s
 
 def test_gateway_yields_when_only_its_uplink_is_dead(site, cloud, shop):
     first = eventually(lambda: cloud.gateway_of(shop.router))
-    with first.configured("ovn-uplink-failover", "true"):
-        with probes.lasting_traffic(shop.paths), site.fabric.cut_off(first, "public"):
-            eventually(lambda: cloud.gateway_of(shop.router) not in (first, None))
-            site.reaches(site.outside, shop.public, "tcp/80", shop.web3)
-            site.reaches(shop.db1, WORLD, "tcp/80", site.outside, seen_as=shop.snat)
-            site.reaches(site.outside, shop.web1.ip6, "tcp/22", shop.web1)
-            assert cloud.is_alive(first)
-        eventually(lambda: cloud.gateway_of(shop.router) is first)
+    with probes.lasting_traffic(shop.paths), site.fabric.cut_off(first, "public"):
+        eventually(lambda: cloud.gateway_of(shop.router) not in (first, None))
+        site.reaches(site.outside, shop.public, "tcp/80", shop.web3)
+        site.reaches(shop.db1, WORLD, "tcp/80", site.outside, seen_as=shop.snat)
+        site.reaches(site.outside, shop.web1.ip6, "tcp/22", shop.web1)
+        assert cloud.is_alive(first)
+    eventually(lambda: cloud.gateway_of(shop.router) is first)
     cloud.await_events()
     site.reaches(site.outside, shop.public, "tcp/80", shop.web3)
 

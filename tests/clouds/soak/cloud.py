@@ -98,11 +98,6 @@ class Cloud:
         self.nodes = [*self.cluster.members, *self.hosts]
         if upstream:
             site.outside.complete_checksums("public")
-        else:
-            for gateway in (self.gateway, self.steady_gateway):
-                gateway.configure("ovn-uplink-failover", "true")
-                gateway.configure("ovn-uplink-probe", f"public:{UPLINK},public:{UPLINK6}")
-                gateway.configure("ovn-copy-connections", "true")
         self.guests = {}
         self._timed_changes = 0
         self._dhcp = {subnet: self._create_dhcp(subnet) for subnet in SUBNETS}

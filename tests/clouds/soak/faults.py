@@ -9,6 +9,7 @@ from collections.abc import Callable
 from contextlib import contextmanager
 from typing import NamedTuple
 
+from tests.integration.gateways import yields_ports
 from tests.clouds.soak import installations
 from tests.waiting import eventually
 
@@ -110,7 +111,7 @@ def _cut(cloud, machine, *segments):
 
 def _await_return(gateway):
     """Wait until the uplink has proved stable, so that the return counts as a part of the fault."""
-    eventually(lambda: not gateway.gateway_status()["is_yielding"])
+    eventually(lambda: not yields_ports(gateway))
 
 
 @contextmanager

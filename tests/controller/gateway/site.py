@@ -10,6 +10,8 @@ FAILOVER = "ovn-uplink-failover=true"
 PROBE = "ovn-uplink-probe=outside:172.16.0.1"
 DRAIN = "ovn-gateway-drain=true"
 COPY = "ovn-copy-connections=true"
+OFF = ("ovn-uplink-failover=false", "ovn-copy-connections=false")
+"""With these settings, a gateway behaves as upstream's does."""
 CARDS = {"outside": "eth1", "second": "eth2"}
 
 TOPOLOGY = """

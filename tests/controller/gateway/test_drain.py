@@ -162,7 +162,7 @@ def test_one_port_without_a_live_standby_keeps_all():
     site.net.wait(10)
     lines = site.net.sh("gw1", "pyovn drain").out.splitlines()
     assert lines[:2] == [
-        "still here: cr-r1-outside, because a gateway yields all its ports together, and others cannot move",
+        "still here: cr-r1-outside, because a drained gateway yields all its ports together, and others cannot move",
         "still here: cr-r2-pub, because gw3 is down",
     ]
 

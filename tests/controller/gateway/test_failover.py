@@ -1,11 +1,14 @@
 """Gateways whose uplinks fail, in the lab."""
 
+import json
 from functools import partial
 
 import pytest
 
 from pyovn.controller.gateway.exchange import ANSWER_S, PATIENCE_S
+from pyovn.controller.gateway.handovers import STABLE_S
 from pyovn.controller.gateway.stages import REUNION_S
+from pyovn.controller.gateway.uplinks import BLIP_S
 from pyovn.schemas import sb
 from tests.controller.gateway.site import (
     COPY,
@@ -13,6 +16,7 @@ from tests.controller.gateway.site import (
     FAILOVER,
     HAIRPIN,
     INBOUND,
+    OFF,
     OUT,
     OWN_OUT,
     PROBE,
@@ -26,11 +30,11 @@ pytestmark = pytest.mark.ci_only
 
 THREE_GATEWAYS = ("c1", "gw1", "gw2", "gw3")
 MOVE_S = 0.2
-FAILOVER_S = 0.7
+FAILOVER_S = 0.4
 
 
 def test_without_the_settings_nothing_moves_and_nothing_is_added():
-    site = Site("ovn-copy-connections=false")
+    site = Site(*OFF)
     assert site.lost(3, lambda: site.link("down", "gw1"), OUT)[0] >= 2.4
     assert site.holder() == "gw1"
     assert not any("may-yield" in row.other_config for row in site.net.rows(sb.Chassis))
@@ -38,7 +42,7 @@ def test_without_the_settings_nothing_moves_and_nothing_is_added():
 
 
 def test_no_frame_crosses_a_card_that_is_down():
-    site = Site()
+    site = Site(*OFF)
     site.link("down", "gw1")
     card = site.net.nodes["gw1"].devices.find("eth1")
     counted = card.sent.packets, card.received.packets
@@ -47,7 +51,7 @@ def test_no_frame_crosses_a_card_that_is_down():
 
 
 def test_router_leaves_a_failed_uplink_and_returns_when_it_is_stable():
-    site = Site(FAILOVER)
+    site = Site()
     *outward, east_west = site.lost(3, lambda: site.link("down", "gw1"), OUT, OWN_OUT, INBOUND, EAST_WEST)
     assert max(outward) <= FAILOVER_S
     assert east_west == 0
@@ -61,7 +65,7 @@ def test_router_leaves_a_failed_uplink_and_returns_when_it_is_stable():
 
 
 def test_healthy_gateways_send_each_other_nothing():
-    site = Site(FAILOVER, PROBE)
+    site = Site(PROBE)
     site.net.wait(10)
     flows = site.net.must("gw2", "ovs-ofctl dump-flows br-int table=0,dl_type=0x88b5")
     site.net.wait(10)
@@ -71,7 +75,7 @@ def test_healthy_gateways_send_each_other_nothing():
 
 
 def test_two_hosts_are_enough():
-    site = Site(FAILOVER, hosts=("gw1", "gw2"), far="gw2")
+    site = Site(hosts=("gw1", "gw2"), far="gw2")
     assert site.lost(3, lambda: site.link("down", "gw2"), OUT, OWN_OUT, INBOUND) == [0, 0, 0]
     site.link("up", "gw2")
     site.net.wait(3)
@@ -80,26 +84,26 @@ def test_two_hosts_are_enough():
 
 
 def test_failover_needs_no_southbound_database():
-    site = Site(FAILOVER)
+    site = Site()
     site.net.cable("c1", "down")
     site.net.wait(40)
     assert max(site.lost(3, lambda: site.link("down", "gw1"), OWN_OUT, INBOUND)) <= FAILOVER_S
 
 
 def test_blip_moves_nothing_but_repeated_blips_do():
-    site = Site(FAILOVER)
+    site = Site()
     before = site.claims()
     for expected in ("gw1", "gw1", "gw2"):
         assert site.claims() == before
         site.link("down", "gw1")
-        site.net.wait(0.2)
+        site.net.wait(BLIP_S / 2)
         site.link("up", "gw1")
         site.net.wait(5)
         assert site.holder() == expected
 
 
 def test_flapping_uplink_moves_the_router_once():
-    site = Site(FAILOVER)
+    site = Site()
     before = site.claims()
     for _ in range(12):
         for state, seconds in (("down", 2), ("up", 3)):
@@ -109,14 +113,14 @@ def test_flapping_uplink_moves_the_router_once():
 
 
 def test_unused_network_does_not_count():
-    site = Site(FAILOVER)
+    site = Site()
     assert site.lost(3, lambda: site.link("down", "gw1", network="second"), OUT) == [0]
     assert site.holder() == "gw1"
 
 
-@pytest.mark.parametrize("skew_s", [-0.4, 0, 0.4])
+@pytest.mark.parametrize("skew_s", [-0.8 * BLIP_S, 0, 0.8 * BLIP_S])
 def test_nothing_moves_when_all_uplinks_fail_and_return(skew_s):
-    site = Site(FAILOVER, PROBE)
+    site = Site(PROBE)
     before = site.claims()
     first, second = ("gw1", "gw2") if skew_s >= 0 else ("gw2", "gw1")
 
@@ -130,51 +134,68 @@ def test_nothing_moves_when_all_uplinks_fail_and_return(skew_s):
     assert site.claims() == before
 
 
-def test_router_of_a_healthy_network_moves_too_and_keeps_working():
-    site = Site(FAILOVER)
+def test_router_of_a_healthy_network_stays():
+    site = Site()
     site.add_second_router("gw1", "gw2")
     failed, healthy = site.lost(3, lambda: site.link("down", "gw1"), OUT, SECOND_OUT)
     assert failed <= FAILOVER_S
-    assert healthy <= MOVE_S
-    assert site.holder("cr-r2-pub") == "gw2"
+    assert healthy == 0
+    assert (site.holder(), site.holder("cr-r2-pub")) == ("gw2", "gw1")
 
 
-def test_gateway_keeps_its_routers_if_the_standby_has_lost_another_network():
-    site = Site(FAILOVER)
-    site.add_second_router("gw1", "gw2")
-    site.link("down", "gw2", network="second")
-    assert site.lost(4, lambda: site.link("down", "gw1"), SECOND_OUT, HAIRPIN) == [0, 0]
-    assert "cannot yield its ports: on gw2, the physical network second has no carrier" in site.log("gw1")
+def test_router_without_a_living_standby_keeps_no_other_on_a_dead_uplink():
+    site = Site(hosts=THREE_GATEWAYS)
+    site.nbctl("lrp-del-gateway-chassis r1-outside gw3")
+    site.net.switch("lab", "10.0.3.0/24")
+    site.net.router("r2", "lab", outside="172.16.0.11/24", gateway="gw1")
+    site.prefer("r2-outside", "gw1", "gw3")
+    site.net.stop("gw3")
+    site.settle()
+    assert site.lost(4, lambda: site.link("down", "gw1"), OUT)[0] <= FAILOVER_S
+    assert (site.holder(), site.holder("cr-r2-outside")) == ("gw2", "gw1")
+    assert "cannot yield all its ports: gw3 is down" in site.net.must("c1", "pyovn problems")
 
 
 def test_network_of_a_tenant_vlan_counts_against_the_standby():
-    site = Site(FAILOVER)
+    site = Site()
     site.nbctl("lsp-add-localnet-port db db-wire second")
     site.link("down", "gw2", network="second")
     site.link("down", "gw1")
     site.net.wait(4)
     assert site.holder() == "gw1"
+    assert "cannot yield its ports: on gw2, the physical network second has no carrier" in site.log("gw1")
 
 
-def test_gateways_that_would_yield_to_each_other_take_turns():
-    site = Site(FAILOVER)
+def test_gateways_that_have_lost_different_networks_swap_their_routers():
+    site = Site()
     site.add_second_router("gw2", "gw1")
     before = site.claims() + site.claims("cr-r2-pub")
     site.link("down", "gw1")
     site.link("down", "gw2", network="second")
-    site.net.wait(20)
-    assert (site.holder(), site.holder("cr-r2-pub")) == ("gw2", "gw2")
-    assert site.claims() + site.claims("cr-r2-pub") == before + 1
+    site.net.wait(5)
+    assert (site.holder(), site.holder("cr-r2-pub")) == ("gw2", "gw1")
+    assert site.claims() + site.claims("cr-r2-pub") == before + 2
+    assert site.lost(1, None, OUT, INBOUND, SECOND_OUT, SECOND_INBOUND) == [0, 0, 0, 0]
+
+
+def test_standby_is_not_drained_while_it_serves_for_a_dead_uplink():
+    site = Site()
+    site.link("down", "gw1")
+    site.net.wait(1)
+    outcome = site.net.sh("gw2", "pyovn drain")
+    assert outcome.status == 1
+    assert "on gw1, the physical network outside has no carrier" in outcome.out
+    assert site.lost(1, None, OUT, INBOUND) == [0, 0]
 
 
 def test_third_gateway_serves_when_two_have_failed():
-    site = Site(FAILOVER, hosts=THREE_GATEWAYS)
+    site = Site(hosts=THREE_GATEWAYS)
     assert max(site.lost(3, lambda: site.link("down", "gw1", "gw2"), OUT, OWN_OUT, INBOUND)) <= FAILOVER_S
     assert site.holder() == "gw3"
 
 
 def test_gateway_returns_at_once_when_its_successor_dies():
-    site = Site(FAILOVER, db1="c1")
+    site = Site(db1="c1")
     site.link("down", "gw1")
     site.net.wait(2)
     assert site.lost(6, lambda: site.net.stop("gw2"), HAIRPIN)[0] <= 3.2
@@ -183,7 +204,7 @@ def test_gateway_returns_at_once_when_its_successor_dies():
 
 @pytest.mark.parametrize("host", ["gw1", "gw2"])
 def test_router_stays_moved_through_a_restart_of_a_controller(host):
-    site = Site(FAILOVER)
+    site = Site()
     site.link("down", "gw1")
     site.net.wait(2)
 
@@ -196,8 +217,16 @@ def test_router_stays_moved_through_a_restart_of_a_controller(host):
     assert site.holder() == "gw2"
 
 
+def test_handover_is_stored_in_the_format_of_26_3_13():
+    site = Site()
+    site.link("down", "gw1")
+    site.net.wait(1)
+    stored = site.net.must("gw2", "ovs-vsctl get Bridge br-int external_ids:ovn-handovers")
+    assert json.loads(stored) == '{"gw1":[[3052076454,443595270]]}'
+
+
 def test_successor_that_is_busy_with_the_takeover_keeps_the_router():
-    site = Site(FAILOVER)
+    site = Site()
     standby = site.net.nodes["gw2"].ovn_controller
     site.net.cable("gw2", "delay=5ms")
     before = site.claims()
@@ -224,14 +253,14 @@ def test_gateway_does_not_take_its_own_pause_for_the_successors_silence():
     assert site.claims() == before
 
 
-@pytest.mark.parametrize("setting", [FAILOVER, COPY])
-def test_gateway_without_a_bridge_mapping_leaves_the_router_to_its_standby(setting):
-    site = Site(setting)
+def test_gateway_without_a_bridge_mapping_leaves_the_router_to_its_standby():
+    site = Site()
     mappings = site.net.host_setting("gw1", "ovn-bridge-mappings")
     assert site.lost(3, lambda: site.set("ovn-bridge-mappings=", "gw1"), OUT)[0] <= FAILOVER_S
-    assert "because the physical network outside has no bridge" in site.log("gw1")
+    assert "outside has no bridge, so this gateway has yielded" in site.log("gw1")
 
     site.net.stop("gw1")
+    site.net.wait(1)
     assert site.lost(8, lambda: site.net.start("gw1"), OUT, INBOUND) == [0, 0]
     site.set(f"ovn-bridge-mappings={mappings}", "gw1")
     site.net.wait(35)
@@ -258,7 +287,9 @@ def test_gateway_that_starts_without_a_carrier_leaves_the_router_until_it_has_on
         site.link("down", "gw1")
 
     assert site.lost(8, boot, OUT, INBOUND) == [0, 0]
-    assert max(site.lost(5, lambda: site.link("up", "gw1"), OUT, INBOUND)) <= MOVE_S
+    site.link("up", "gw1")
+    site.net.wait(STABLE_S)
+    assert max(site.lost(5, None, OUT, INBOUND)) <= MOVE_S
     assert site.holder() == "gw1"
 
 
@@ -278,7 +309,7 @@ def test_last_gateway_waits_only_for_a_partner_that_may_have_its_ports(event, pa
         repair = partial(site.net.start, "gw1") if event == "boot" else partial(site.net.cable, "gw1", "up")
         return site.lost(10, repair, OUT)[0]
 
-    assert outage_s(COPY) <= outage_s("ovn-copy-connections=false") + wait_s + MOVE_S
+    assert outage_s(COPY) <= outage_s(*OFF) + wait_s + MOVE_S
 
 
 @pytest.mark.parametrize(("event", "wait_s"), [("boot", 0), ("restart of the switch", 0), ("reconnection", REUNION_S)])
@@ -300,26 +331,40 @@ def test_gateway_does_not_wait_for_a_hung_standby_that_has_claimed_nothing(event
         net.wait(4)
         return site.lost(8, repair, OUT)[0]
 
-    assert outage_s() <= outage_s("ovn-copy-connections=false") + wait_s + ANSWER_S
+    assert outage_s() <= outage_s(*OFF) + wait_s + ANSWER_S
 
 
 def test_gateway_does_not_yield_to_a_stopped_controller():
-    site = Site(FAILOVER)
+    site = Site()
     site.net.stop("gw2", "ovn-controller")
     assert site.lost(5, lambda: site.link("down", "gw1"), HAIRPIN) == [0]
     assert "cannot yield its ports: gw2 does not answer" in site.log("gw1")
 
 
 def test_gateway_does_not_yield_to_a_standby_that_a_host_cannot_reach():
-    site = Site(FAILOVER, hosts=("c1", "c2", "gw1", "gw2"), far="c2", db1="c1")
+    site = Site(hosts=("c1", "c2", "gw1", "gw2"), far="c2", db1="c1")
     site.net.underlay.cut.add(frozenset(site.net.nodes[name].address for name in ("c2", "gw2")))
     site.net.wait(10)
     assert site.lost(4, lambda: site.link("down", "gw1"), HAIRPIN) == [0]
     assert "gw2 has no working tunnel to c2" in site.log("gw1")
 
 
+def test_gateway_returns_when_its_successor_loses_a_host_but_not_when_the_host_reboots():
+    site = Site(hosts=("c1", "c2", "gw1", "gw2"), far="c2", db1="c1")
+    site.link("down", "gw1")
+    site.net.wait(1)
+    claims = site.claims()
+    for change in (site.net.stop, site.net.start):
+        change("c2")
+        site.net.wait(10)
+    assert site.claims() == claims
+    site.net.underlay.cut.add(frozenset(site.net.nodes[name].address for name in ("c2", "gw2")))
+    site.net.wait(5)
+    assert site.holder() == "gw1"
+
+
 def test_new_router_with_another_standby_does_not_bring_the_gateway_back():
-    site = Site(FAILOVER, hosts=THREE_GATEWAYS)
+    site = Site(hosts=THREE_GATEWAYS)
     site.nbctl("lrp-del-gateway-chassis r1-outside gw3")
     site.link("down", "gw1")
     site.net.wait(10)
@@ -331,7 +376,7 @@ def test_new_router_with_another_standby_does_not_bring_the_gateway_back():
 
 
 def test_external_port_follows_its_own_network():
-    site = Site(FAILOVER)
+    site = Site()
     site.nbctl("ls-add vlan -- lsp-add-localnet-port vlan vlan-wire second -- lsp-add vlan metal")
     site.nbctl("lsp-set-type metal external -- lsp-set-addresses metal '0a:00:00:00:03:01 172.17.0.50'")
     site.nbctl("ha-chassis-group-add metal")
@@ -345,7 +390,7 @@ def test_external_port_follows_its_own_network():
 
 
 def test_turning_the_setting_off_brings_the_router_back():
-    site = Site(FAILOVER)
+    site = Site()
     site.link("down", "gw1")
     site.net.wait(2)
     site.set("ovn-copy-connections=false", "gw1", "gw2")
@@ -357,7 +402,7 @@ def test_turning_the_setting_off_brings_the_router_back():
 
 
 def test_gateway_that_has_yielded_is_not_reported_as_dead():
-    site = Site(FAILOVER)
+    site = Site()
     site.link("down", "gw1")
     site.net.wait(20)
     assert not any("ovn-tunnels-down" in row.external_ids for row in site.net.rows(sb.ChassisPrivate))
@@ -381,6 +426,31 @@ def test_probe_finds_an_uplink_that_keeps_its_carrier(next_hop):
     assert site.holder() == "gw1"
 
 
+def test_next_hop_of_the_default_route_is_probed_without_a_setting():
+    site = Site()
+    assert max(site.lost(6, lambda: site.silence("gw1"), OUT, INBOUND)) <= 3.7
+    assert site.holder() == "gw2"
+
+
+def test_default_next_hop_that_never_answers_raises_no_alarm_and_blocks_nothing():
+    site = Site(hosts=THREE_GATEWAYS)
+    site.net.switch("lab", "10.0.3.0/24")
+    site.net.router("r2", "lab", outside="172.16.0.11/24", gateway="gw2")
+    site.nbctl("lrp-set-gateway-chassis r2-outside gw3 -- lr-route-del r2 -- lr-route-add r2 0.0.0.0/0 172.16.0.99")
+    site.net.wait(10)
+    assert "gateway" not in site.net.must("c1", "pyovn problems")
+    assert site.lost(3, lambda: site.link("down", "gw1"), OUT)[0] <= FAILOVER_S
+
+
+def test_next_hop_that_is_a_vm_on_the_gateway_moves_nothing():
+    site = Site()
+    site.net.vm("firewall", "outside", host="gw1", address="172.16.0.2")
+    site.nbctl("lr-route-del r1 -- lr-route-add r1 0.0.0.0/0 172.16.0.2")
+    claims = site.claims()
+    site.net.wait(10)
+    assert site.claims() == claims
+
+
 def test_next_hop_that_is_dead_for_all_moves_nothing():
     site = Site(PROBE)
     before = site.claims()
@@ -402,7 +472,7 @@ def test_wrong_address_does_not_hide_a_real_failure_or_prevent_the_return():
 
 
 def test_standby_that_does_not_probe_is_not_known_to_be_better():
-    site = Site(FAILOVER)
+    site = Site("ovn-uplink-failover=false")
     site.set(PROBE, "gw1")
     site.net.cable("outside", "down")
     site.net.wait(8)
@@ -410,7 +480,7 @@ def test_standby_that_does_not_probe_is_not_known_to_be_better():
 
 
 def test_probes_use_no_address_and_leave_no_trace():
-    site = Site()
+    site = Site(*OFF)
     site.net.must("outside", "ip addr add 2001:db8::1/64 dev eth0")
     bindings = {row.ip for row in site.net.rows(sb.MACBinding)}
     with site.net.capture("outside", "arp.op == 1 || nd_ns") as frames:
@@ -467,17 +537,16 @@ def test_wrong_entry_is_reported(value, complaint):
 @pytest.mark.parametrize("delay_s", [0, 0.3, 0.6])
 def test_standby_that_is_cut_off_does_not_keep_the_inbound_traffic(delay_s):
     """The delay decides which of the standby's BFD sessions ends first."""
-    site = Site(FAILOVER, hosts=THREE_GATEWAYS, db1="c1")
+    site = Site(hosts=THREE_GATEWAYS, db1="c1")
     site.add_second_router("gw1", "gw3", "gw2")
     site.net.wait(30 + delay_s)
-    site.net.cable("gw3", "down")
-    site.net.wait(10)
+    assert site.lost(6, lambda: site.net.cable("gw3", "down"), SECOND_INBOUND)[0] <= 1
     assert site.lost(1, None, SECOND_INBOUND) == [0]
 
 
 @pytest.mark.parametrize("has_database", [True, False])
 def test_gateway_that_has_slept_through_a_takeover_announces_its_router(has_database):
-    site = Site("ovn-copy-connections=false", hosts=("c1", "c2", "gw1", "gw2"), far="c2", db1="c2")
+    site = Site(*OFF, hosts=("c1", "c2", "gw1", "gw2"), far="c2", db1="c2")
     net = site.net
     net.wait(20)
     if not has_database:
@@ -497,7 +566,8 @@ def test_problems_names_the_settings_that_only_some_gateways_have():
     site = Site()
     for setting in (FAILOVER, COPY, PROBE):
         site.set(setting, "gw2")
-    site.set("ovn-copy-connections=false", "gw1")
+    for setting in OFF:
+        site.set(setting, "gw1")
     site.net.wait(1)
     problems = site.net.must("c1", "pyovn problems")
     for fact in ("ovn-uplink-failover is off", "ovn-copy-connections is off", "ovn-uplink-probe lacks outside:172.16."):
@@ -511,7 +581,7 @@ def test_problems_names_the_settings_that_only_some_gateways_have():
 
 
 def test_gateway_keeps_a_working_network_that_has_no_card_on_the_standby():
-    site = Site(FAILOVER)
+    site = Site()
     site.add_second_router("gw1", "gw2")
     site.net.must("gw2", "ovs-vsctl del-port eth2")
     assert site.lost(5, lambda: site.link("down", "gw1"), SECOND_OUT) == [0]
@@ -528,7 +598,7 @@ def test_routers_own_address_as_a_next_hop_moves_nothing(address):
 
 @pytest.mark.xfail(reason="the two routers used to meet inside the gateway, and now need its uplink", strict=True)
 def test_router_without_a_standby_still_reaches_one_that_has_moved():
-    site = Site(FAILOVER)
+    site = Site()
     site.net.switch("lab", "10.0.3.0/24")
     site.net.vm("vm2", "lab", host="c1", address="10.0.3.2")
     site.net.router("r2", "lab", outside="172.16.0.11/24", gateway="gw1")

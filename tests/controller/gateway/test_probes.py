@@ -4,8 +4,8 @@ from ipaddress import IPv4Address, IPv4Network
 
 import pytest
 
+from pyovn.controller.gateway.next_hops import parse_next_hop
 from pyovn.controller.gateway.probes import FORGETS_AFTER, RETRY_S, Probe
-from pyovn.controller.gateway.settings import parse_next_hop
 from pyovn.controller.gateway.status import Health
 from pyovn.controller.physical.ports import Plug
 

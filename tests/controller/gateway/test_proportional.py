@@ -4,6 +4,7 @@ from collections import Counter
 
 import pytest
 
+from pyovn.controller.gateway.uplinks import BLIP_S
 from tests.controller.gateway.site import DRAIN, FAILOVER, PROBE, Site
 
 pytestmark = pytest.mark.long
@@ -33,7 +34,7 @@ def queries_run(site, action):
     db.on_run = lambda function, _: names.append(function.__module__)
     action()
     db.on_run = None
-    return sum(name.startswith("pyovn.controller.gateway") for name in names)
+    return sum(name.startswith(("pyovn.controller.gateway", "pyovn.controller.binding.duties")) for name in names)
 
 
 def costs(routers):
@@ -42,7 +43,7 @@ def costs(routers):
 
     def blip():
         site.link("down", "gw1")
-        site.net.wait(0.2)
+        site.net.wait(BLIP_S / 2)
         site.link("up", "gw1")
         site.net.wait(5)
 

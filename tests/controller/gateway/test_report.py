@@ -4,7 +4,7 @@ import pytest
 
 from tests.controller.gateway.site import FAILOVER, Site
 
-YIELDED = "this gateway has yielded its ports, because the physical network outside has no carrier"
+YIELDED = "the physical network outside has no carrier, so this gateway has yielded its ports on that network"
 BLOCKED = "the physical network outside has no carrier, but this gateway cannot yield its ports: gw2 is down"
 
 

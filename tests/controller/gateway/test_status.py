@@ -4,8 +4,19 @@ import msgspec
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pyovn.controller.gateway.settings import MAX_NEXT_HOPS
-from pyovn.controller.gateway.status import MAX_UNREACHED, Health, Message, Stance, Status, Uplink, build, parse
+from pyovn.controller.facts import Handover
+from pyovn.controller.gateway.next_hops import MAX_NEXT_HOPS
+from pyovn.controller.gateway.status import (
+    MAX_HANDOVERS,
+    MAX_UNREACHED,
+    Health,
+    Message,
+    Stance,
+    Status,
+    Uplink,
+    build,
+    parse,
+)
 
 OUTSIDE = Uplink("outside")
 ROUTER = Uplink("outside", "172.16.0.1")
@@ -16,13 +27,19 @@ FRAME_OF_26_3_12 = bytes.fromhex(
 HEADER = 15
 
 
-def test_frame_of_the_first_release_is_still_sent_and_understood():
-    assert build(MESSAGE) == FRAME_OF_26_3_12
+def test_frame_of_the_first_release_is_understood():
     assert parse(FRAME_OF_26_3_12 + bytes(20)) == MESSAGE
 
 
+def test_frame_only_appends_to_the_fields_of_the_first_release():
+    *header, status = msgspec.msgpack.decode(build(MESSAGE)[HEADER + 2 :])
+    *first_header, first_status = msgspec.msgpack.decode(FRAME_OF_26_3_12[HEADER + 2 :])
+    assert build(MESSAGE)[:HEADER] == FRAME_OF_26_3_12[:HEADER]
+    assert (header, status[: len(first_status)]) == (first_header, first_status)
+
+
 def test_fields_of_a_later_release_are_ignored():
-    serial, heard, is_question, status = msgspec.msgpack.decode(FRAME_OF_26_3_12[HEADER + 2 :])
+    serial, heard, is_question, status = msgspec.msgpack.decode(build(MESSAGE)[HEADER + 2 :])
     body = msgspec.msgpack.encode([serial, heard, is_question, [*status, "new"], "new"])
     assert parse(FRAME_OF_26_3_12[:HEADER] + len(body).to_bytes(2) + body) == MESSAGE
 
@@ -39,7 +56,9 @@ def test_damaged_frame_is_refused_or_gives_a_valid_message(at, inserted, removed
 
 def test_largest_usual_status_fits_into_a_tunnel():
     next_hops = [Uplink("provider-network", f"2001:db8:1234:5678::{number}") for number in range(MAX_NEXT_HOPS)]
-    status = Status(Stance.YIELDS, tuple((hop, Health.UP) for hop in next_hops), True, (2**32 - 1,) * MAX_UNREACHED)
+    uplinks = tuple((hop, Health.UP) for hop in next_hops)
+    handovers = (Handover(2**32 - 1, 2**32 - 1),) * MAX_HANDOVERS
+    status = Status(Stance.YIELDS, uplinks, True, (2**32 - 1,) * MAX_UNREACHED, handovers=handovers)
     assert len(build(Message(2**41, 2**41, True, status))) <= 1280
 
 

@@ -34,7 +34,7 @@ EVPN = (
 FUNCTION = "ls-add nfs -- lsp-add nfs nf-in -- lsp-add nfs nf-out -- nf-add nf1 1 nf-in nf-out"
 GROUP = f"{FUNCTION}\nnfg-add g1 1 inline nf1"
 TWO_GATEWAYS = "lrp-set-gateway-chassis r1-outside node1 9 -- lrp-set-gateway-chassis r1-outside node2 1"
-WATCHED_UPLINK = f"{TWO_GATEWAYS}\nnode1# {SET}ovn-uplink-failover=true; sleep 5"
+WATCHED_UPLINK = f"{TWO_GATEWAYS}\nnode1# sleep 5"
 
 
 PROBES = "set NB_Global . options:svc_monitor_ip=169.254.0.1 options:svc_monitor_ip_dst=169.254.0.2"
@@ -653,7 +653,7 @@ _HOSTS = {
         then=f"node1# {SET}ovn-bridge-mappings=physnet1:br-ex; sleep 35",
     ),
     "gateways with different settings": _case(
-        f"node1# {SET}ovn-uplink-failover=true", "unlike that of node1", setup=TWO_GATEWAYS
+        f"node2# {SET}ovn-uplink-failover=false", "unlike that of node1", setup=TWO_GATEWAYS
     ),
     "silent next hop": _case(
         f"node1# {SET}ovn-uplink-probe=physnet1:172.16.0.99",

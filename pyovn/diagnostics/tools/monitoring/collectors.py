@@ -232,9 +232,7 @@ def gateway(node: Node) -> Iterator[Metric]:
     """Whether a gateway has yielded its ports, and whether its standbys lack copies of connections."""
     state = read_state(node.system)
     yield Metric("ovn_gateway_drained", "gauge", "Whether the gateway is told to drain.", [({}, state.is_drained)])
-    yield Metric(
-        "ovn_gateway_yielding", "gauge", "Whether the gateway has yielded its ports.", [({}, state.is_yielding)]
-    )
+    yield Metric("ovn_gateway_yielding", "gauge", "Whether the gateway has yielded ports.", [({}, state.yields_ports)])
     yield Metric(
         "ovn_gateway_blocked",
         "gauge",
