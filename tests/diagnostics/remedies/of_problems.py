@@ -490,7 +490,9 @@ _ROUTERS = {
         "EXTERNAL_IP=172.16.0.7 LOGICAL_IP=10.8.0.0/24",
     ),
     "NAT without a gateway": _case(
-        "lrp-del-gateway-chassis r1-outside node1", "no chassis applies", "PORT=r1-outside CHASSIS=node1"
+        "lrp-del-gateway-chassis r1-outside node1",
+        "no port of the router has a gateway chassis",
+        "PORT=r1-outside CHASSIS=node1",
     ),
     "external MAC without a port": _case(
         f"clear NAT {only('NAT', 'external_ip=172.16.0.5')} logical_port", "only together", "PORT=vm2", FLOATING_IP
