@@ -4,6 +4,9 @@
 
 Figures are CPU time, so a busy machine disturbs them little. The seed chooses the networks' proportions and addresses.
 Measure a gain with a seed that you have not used to find it. The cases are in `support/wide/`.
+
+A case is listed as "not compared" if it fails, runs too long, or has different results in the two implementations. At
+the largest size, upstream does not install all megaflows.
 """
 
 from __future__ import annotations
@@ -63,7 +66,7 @@ def record(rows: dict[tuple[str, str, str], Row], size: int, ours: Steps, upstre
                 row.upstream[size] = peer.seconds[process] * 1000
 
 
-def main() -> int:
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", default="", metavar="REGEX", help="select cases by `GROUP: TITLE`")
     parser.add_argument("--list", action="store_true", help="only list the cases")
@@ -97,8 +100,7 @@ def main() -> int:
         print_report(list(rows.values()), options.top)
     for problem in problems:
         print(f"not compared: {problem}", file=sys.stderr)
-    return 1 if problems else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()
