@@ -125,7 +125,7 @@ LIMITS = (
         has `=`, because such a word is usually a map for `ovs-vsctl`. In `${NAME:-"a  b"}` without quotes around
         it, the inner quotes do not prevent the splitting into words."""),
     Heading("GATEWAYS THAT YIELD OR COPY CONNECTIONS"),
-    Paragraph("""A gateway does not yield to one that has a failed uplink which works here, a bridge without a card
+    Paragraph("""A gateway does not yield to one that has a failed uplink which works here, a bridge without a NIC
         where this gateway has one, or a broken tunnel to a host that this gateway reaches. Nor is it drained to one
         that has lost the southbound database while this gateway still has it."""),
     Paragraph("""A standby installs a port's flows only when it takes over, if it is an external port or has

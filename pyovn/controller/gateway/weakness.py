@@ -59,7 +59,7 @@ def weakness_of(db: Engine, chassis: str, theirs: Status, networks: frozenset[st
     name = name_of(db, chassis)
     for network in theirs.without_cards:
         if network in networks and _needs_card(own.status, theirs, network):
-            return f"on {name}, the bridge of the physical network {network} has no card"
+            return f"on {name}, the bridge of the physical network {network} has no NIC"
     for uplink, health in theirs.uplinks:
         if uplink.network in networks and _is_worse(health, own.status.health(uplink), has_ports=has_ports):
             return f"on {name}, {failure_of(uplink)}"

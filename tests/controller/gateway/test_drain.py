@@ -244,7 +244,7 @@ def test_drain_refuses_a_standby_whose_bridge_has_no_card():
     site = Site()
     site.net.must("gw2", "ovs-vsctl del-port eth1")
     outcome = site.net.sh("gw1", "pyovn drain")
-    assert outcome.status == 1 and "on gw2, the bridge of the physical network outside has no card" in outcome.out
+    assert outcome.status == 1 and "on gw2, the bridge of the physical network outside has no NIC" in outcome.out
     assert site.lost(1, None, OUT) == [0]
 
     site.net.must("gw1", "ovs-vsctl del-port eth1")
