@@ -49,7 +49,9 @@ def test_save_and_copy_keep_any_other_file_that_they_replace(lab, tmp_path):
     assert {(tmp_path / name).read_text() for name in ("work.lab.bak", "notes.bak")} == {"a day of work"}
 
 
-@pytest.mark.parametrize(("first_line", "status"), [("pingal", 127), ("! node1 false", 0), ("! show", 1)])
+@pytest.mark.parametrize(
+    ("first_line", "status"), [("pingal", 127), ("! node1 false", 0), ("! show", 1), ("! vm9 true", 127)]
+)
 def test_script_runs_all_lines_and_fails_if_one_has_not_done_as_expected(lab, first_line, status):
     done = lab(shlex.join(["net.toml", "-c", first_line, "-c", "node1 echo last"]))
     assert (done.returncode, done.stdout.splitlines()[-1]) == (status, "last")

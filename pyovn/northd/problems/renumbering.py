@@ -21,6 +21,7 @@ from pyovn.schemas.nb import (
     DHCPOptions,
     LoadBalancer,
     LogicalRouter,
+    LogicalRouterPolicy,
     LogicalRouterStaticRoute,
     LogicalSwitch,
     LogicalSwitchPort,
@@ -46,7 +47,7 @@ def nat(db: Engine, ref: str) -> Iterator[Fault]:
         router = db.get(LogicalRouter, holder)
         if router is None or _may_reach(db, router, rule, internal):
             continue
-        fact = f"is for {rule.logical_ip}, but router {router.name} has neither a subnet nor a route for it"
+        fact = f"router {router.name} has neither a subnet nor a route for {rule.logical_ip}"
         fix = nbctl("set", "NAT", ref, "logical_ip=" + address_atom(Blank("IP")))
         name = f"{rule.type} {rule.external_ip} {rule.logical_ip}"
         # An unused SNAT rule loses no packet.
@@ -57,7 +58,8 @@ def _may_reach(db: Engine, router: LogicalRouter, rule: NAT, internal: Network) 
     ports = list(filter(None, (topology.router_port(db, ref) for ref in router.ports)))
     if any(_has(port, internal) for port in ports):
         return True
-    if router.policies or RouterOptions.dynamic_routing(router.options):
+    policies = filter(None, (db.get(LogicalRouterPolicy, ref) for ref in router.policies))
+    if any(policy.action == "reroute" for policy in policies) or RouterOptions.dynamic_routing(router.options):
         return True
 
     external = parse_network(rule.external_ip)

@@ -17,7 +17,10 @@ from pyovn.programs.lab.terminal import refuse, say
 
 HISTORY = ".pyovn_history"
 EXIT = ("exit", "quit")
+PROMPT = "lab> "
 EXPECTS_FAILURE = "! "
+NOT_FOUND = 127
+"""The exit status for an unknown command, host or VM. That is a mistake in a script, and no expected failure."""
 
 
 class _UnreadableInput(Exception):
@@ -88,11 +91,13 @@ def _input_lines() -> Iterator[str]:
 
 def run_line(prompt: LinePrompt, line: str, options: Options) -> int:
     """Print the result of a line, and return its exit status. As in a shell, a leading `!` expects a failure."""
-    command = line.lstrip().removeprefix(EXPECTS_FAILURE)
+    typed = line.lstrip().removeprefix(PROMPT)
+    expects_failure = typed.startswith(EXPECTS_FAILURE)
+    command = typed.removeprefix(EXPECTS_FAILURE) if expects_failure else line.lstrip()
     outcome = prompt.run(command)
     status = outcome.status
     err = outcome.err
-    if command != line.lstrip():
+    if expects_failure and status != NOT_FOUND:
         status = int(outcome.status == 0)
         err += f"`{command}` should have failed\n" if status else ""
     if "json" in options:
@@ -110,7 +115,7 @@ def _ask(prompt: LinePrompt, options: Options) -> int:
     sys.stdout.write(prompt.introduction())
     while True:
         try:
-            line = input("lab> ")
+            line = input(PROMPT)
             if line.strip() in EXIT:
                 break
             run_line(prompt, line, options)

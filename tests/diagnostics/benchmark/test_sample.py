@@ -41,6 +41,18 @@ def test_address_of_a_deleted_floating_ip_is_not_reached():
     assert "UNCLEAR" in lab.sh("node1", "pyovn check /root/policy.txt").out
 
 
+def test_binding_that_a_deleted_floating_ip_has_left_proves_no_machine():
+    lab = lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.2.2")
+    lab.switch("other", "10.5.0.0/24")
+    lab.router("r2", "other", outside="172.16.0.11/24", gateway="node1")
+    tenant = lab.vm("t1", "other", host="node1")
+    assert tenant.ping("172.16.0.2")
+    lab.must("node1", "ovn-nbctl --wait=hv lr-nat-del r1 dnat_and_snat 172.16.0.2")
+    assert not tenant.ping("172.16.0.2")
+    answer = why(lab, "t1 172.16.0.2")
+    assert not (answer["reached"] and answer["certain"])
+
+
 def test_machine_outside_is_reached_for_certain_once_a_router_has_seen_it():
     lab = lab_with("outside# ip address add 172.16.0.77/24 dev eth0")
     assert not why(lab, "vm1 172.16.0.77")["certain"]

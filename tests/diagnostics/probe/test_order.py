@@ -123,7 +123,7 @@ def test_dhcp_options_that_no_port_uses_are_proposed_with_and_without_a_probe(ne
 
 def test_reply_outranks_the_assumption_that_private_addresses_need_nat(net, undo):
     nb(net, "lr-nat-del r1")
-    assert probe(net, "--no-preview vm1 1.1.1.1 icmp")[1].startswith("no: it leaves with its own address")
+    assert probe(net, "--no-preview vm1 1.1.1.1 icmp")[1].startswith("no: the packet leaves with its own address")
     net.must("outside", "ip route add 10.0.0.0/16 via 172.16.0.10")
     undo("outside", "ip route del 10.0.0.0/16 via 172.16.0.10")
     status, text = probe(net, "--no-preview vm1 1.1.1.1 icmp")

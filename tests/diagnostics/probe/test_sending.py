@@ -273,6 +273,8 @@ def test_burst_below_one_packet_is_not_blamed_on_the_tunnel(net, direction):
     status, text = probe(net, "vm1 10.0.1.3 icmp")
     assert status == 1 and "drops all packets of" in text and "bandwidth:burst=" in text, text
     assert "ip link set" not in text, text
+    answer = json.loads(net.sh("n1", "pyovn why --json --size=1400 vm1 10.0.1.3 icmp").out)
+    assert not answer["reached"] and answer["stop"] == {**answer["stop"], "direction": "request", "hop": 1}
 
 
 @LONG
@@ -284,9 +286,11 @@ def test_rate_limit_that_other_traffic_fills_is_named(net):
 
 
 @LONG
-def test_policing_of_the_receiver_is_named_and_that_of_the_sender_is_not(net, undo):
+def test_policing_of_either_end_is_blamed_if_its_burst_is_below_one_packet(net, undo):
     undo("n1", "ovs-vsctl set Interface vm4 ingress_policing_rate=0 -- set Interface vm1 ingress_policing_rate=0")
     net.must("n1", "ovs-vsctl set Interface vm1 ingress_policing_rate=1 ingress_policing_burst=8")
+    assert probe(net, "vm1 vm4 icmp")[1].startswith("no: the ingress policing of vm1 ")
+    net.must("n1", "ovs-vsctl set Interface vm1 ingress_policing_burst=800")
     status, text = probe(net, "vm1 vm4 icmp")
     assert status == 0 and "the ingress policing of vm1 with the rate limit 1 kbit/s" in text, text
     net.must("n1", "ovs-vsctl set Interface vm4 ingress_policing_rate=1 ingress_policing_burst=8")

@@ -298,7 +298,7 @@ MISTAKES = (
     Mistake(
         "no snat",
         "lr-nat-del r1",
-        "it leaves with its own address 10.0.1.2, to which external machines cannot reply: r1 has no snat rule",
+        "the packet leaves with its own address 10.0.1.2, to which external machines cannot reply: r1 has no snat rule",
         "ovn-nbctl lr-nat-add r1 snat 172.16.0.1 10.0.1.0/24",
         question="vm1 internet",
         works=PING_OUT,
@@ -306,7 +306,8 @@ MISTAKES = (
     Mistake(
         "snat of another network",
         "lr-nat-del r1 -- lr-nat-add r1 snat 172.16.0.1 10.0.2.0/24",
-        "it leaves with its own address 10.0.1.2, to which external machines cannot reply: the snat rule of r1 is "
+        "the packet leaves with its own address 10.0.1.2, to which external machines cannot reply: "
+        "the snat rule of r1 is "
         "for 10.0.2.0/24",
         "ovn-nbctl lr-nat-add r1 snat 172.16.0.1 10.0.1.0/24",
         question="vm1 internet",
@@ -315,7 +316,8 @@ MISTAKES = (
     Mistake(
         "nat without a gateway",
         "lrp-del-gateway-chassis r1-outside node1",
-        "it leaves with its own address 10.0.1.2, to which external machines cannot reply: r1 has a snat rule for it, "
+        "the packet leaves with its own address 10.0.1.2, to which external machines cannot reply: "
+        "r1 has a snat rule for it, "
         "but NAT needs a router port with a gateway chassis",
         "ovn-nbctl lrp-set-gateway-chassis r1-outside node1",
         question="vm1 internet",

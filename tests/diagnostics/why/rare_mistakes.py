@@ -143,7 +143,7 @@ RARE_MISTAKES = (
     Mistake(
         "snat to another network",
         "lr-nat-del r1 -- lr-nat-add r1 snat 172.17.0.1 10.0.0.0/16",
-        "it leaves with the address 172.17.0.1, to which external machines cannot reply: r1-outside is "
+        "the packet leaves with the address 172.17.0.1, to which external machines cannot reply: r1-outside is "
         "on 172.16.0.0/24",
         "ovn-nbctl set NAT UUID external_ip=172.16.0.1",
         question="vm1 1.1.1.1",

@@ -5,6 +5,7 @@ show.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import islice
 
 from pyovn.catalogue.fault import Fate, Fault, Row, Stop
 from pyovn.core.value import replace
@@ -12,6 +13,7 @@ from pyovn.diagnostics.engine.explain.answer import with_entry
 from pyovn.diagnostics.engine.explain.causes.hosts import around_tunnels, own_tunnel
 from pyovn.diagnostics.engine.explain.notes import machine_mtu, overhead
 from pyovn.diagnostics.engine.explain.question import Question
+from pyovn.diagnostics.engine.explain.rate_limits import rate_limits
 from pyovn.diagnostics.engine.explain.result import Answer
 from pyovn.diagnostics.engine.explain.stops import AT_SENDER, at_step, order_of
 from pyovn.diagnostics.engine.explain.traces import trace_paths
@@ -30,11 +32,12 @@ def with_size(question: Question, answer: Answer, size: int) -> Answer:
         *_of_machines(question, answer, size),
         *_of_routers(question, answer, size),
         *_of_tunnels(question, answer, size),
+        *_of_rate_limits(question, size),
     ]
     limits.sort(key=lambda limit: order_of(limit.stop or AT_SENDER))
     answer = judged(replace(answer.continued(f", with packets of {size} bytes"), passes=""), limits)
     if not answer.reached:
-        return replace(answer, depends=(), advice=("send smaller packets, or raise that MTU",))
+        return replace(answer, depends=(), advice=("send smaller packets, or raise that limit",))
     return replace(answer, depends=(*answer.depends, *_assumptions(question, answer, size)))
 
 
@@ -77,6 +80,15 @@ def _of_routers(question: Question, answer: Answer, size: int) -> Iterator[Fault
             yield Fault(sentence, column, fate=Fate.PERHAPS_LOST, stop=stop)
         else:
             yield Fault(f"{sentence}; the router tells the sender to use smaller ones", column, stop=stop)
+
+
+def _of_rate_limits(question: Question, size: int) -> Iterator[Fault]:
+    """The limits whose burst is too small for one packet, on the first path that the traffic can take."""
+    for attempt in islice(trace_paths(with_entry(question)), 1):
+        for leg in attempt.legs:
+            for limit in rate_limits(attempt, leg):
+                if sentence := limit.lacks_room_for(size):
+                    yield Fault(sentence, limit.culprit, stop=limit.stop)
 
 
 def _host_pairs(question: Question, answer: Answer) -> list[tuple[int, int]]:

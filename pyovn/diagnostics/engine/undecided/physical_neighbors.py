@@ -51,10 +51,15 @@ def _router_behind(network: ReadNetwork, step: Step, field: int) -> LogicalPort 
 
 
 def _learned_macs(network: ReadNetwork, switch: str, address: str) -> set[int | None]:
-    """The MAC addresses that the routers of a switch have learned for a neighbor."""
-    names = {port.name for port, _ in network.routers(switch)}
+    """The MAC addresses that the routers of a switch have learned for a neighbor.
+
+    One of their own does not count. It is left from a floating IP that another of them has had.
+    """
+    ports = [port for port, _ in network.routers(switch)]
+    names = {port.name for port in ports}
     rows = network.southbound.where(sb.MACBinding, "ip", address)
-    return {parse_mac(row.mac) for row in rows if row.logical_port in names}
+    learned = {parse_mac(row.mac) for row in rows if row.logical_port in names}
+    return learned.difference(*(macs_in(port.addresses) for port in ports))
 
 
 def _unseen_machine(network: ReadNetwork, journey: Journey, step: Step) -> Iterator[Fault]:

@@ -8,15 +8,12 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from pyovn.catalogue.fault import Row
 from pyovn.catalogue.fix import Guess, nbctl
-from pyovn.diagnostics.engine.explain.rate_limits import RateLimit, rate_limits
+from pyovn.diagnostics.engine.explain.rate_limits import ETHERNET_HEADER, RateLimit, rate_limits
 from pyovn.diagnostics.model.network.errors import CannotCheck
 from pyovn.diagnostics.tools.probe.host import ProbeHost
 from pyovn.diagnostics.tools.probe.outcome import LOCATED, UNLOCATED, Outcome
 from pyovn.diagnostics.tools.probe.plan import Plan
-
-ETHERNET_HEADER = 14
 
 
 class RateLimits:
@@ -28,10 +25,15 @@ class RateLimits:
     def __init__(self, host: ProbeHost, plan: Plan, *, is_injected: bool) -> None:
         self._host = host
         limits = []
+        self._bypassed = []
         for attempt in plan.attempts:
             for leg in attempt.legs:
                 is_policed = not is_injected or leg is not attempt.there
-                limits += [limit for limit in rate_limits(attempt, leg) if is_policed or not limit.interface]
+                for limit in rate_limits(attempt, leg):
+                    if is_policed or not limit.interface:
+                        limits.append(limit)
+                    else:
+                        self._bypassed.append(limit)
         self._dropped_before = {limit: self._dropped_by(limit) for limit in dict.fromkeys(limits)}
 
     def _dropped_by(self, limit: RateLimit) -> int | None:
@@ -47,6 +49,9 @@ class RateLimits:
         """The outcome of a probe, with regard to the limits. `size` is that of its largest packet, or 0 if all were
         small.
         """
+        for limit in self._bypassed:
+            if size and limit.lacks_room_for(size):
+                return _small_burst(limit, size)
         if loss.fate not in (LOCATED, UNLOCATED):
             return loss
         unread = None
@@ -54,28 +59,24 @@ class RateLimits:
             after = self._dropped_by(limit)
             if before is not None and after == before:
                 continue
-            if size and 0 < limit.burst_kb * 1000 < 8 * (size + ETHERNET_HEADER):
+            if size and limit.lacks_room_for(size):
                 return _small_burst(limit, size)
             if before is not None and after is not None:
                 sentence = f"{limit.title} has dropped {after - before} packets during the probe"
                 advice = "ask again when there is less traffic, or raise that rate"
-                return Outcome(UNLOCATED, sentence, advice=advice, row=_row(limit))
+                return Outcome(UNLOCATED, sentence, advice=advice, row=limit.culprit, stop=limit.stop)
             unread = unread or limit
         if unread and (size or unread.interface):
             return loss._replace(fate=UNLOCATED, sentence=f"{loss.sentence}, or else {unread.title} drops the packets")
         return loss
 
 
-def _row(limit: RateLimit) -> Row | None:
-    return Row("QoS", limit.row.match, "bandwidth", limit.row.uuid) if limit.row else None
-
-
 def _small_burst(limit: RateLimit, size: int) -> Outcome:
-    sentence = f"{limit.title} drops all packets of {size} bytes, because its burst of {limit.burst_kb} kbit is smaller"
+    outcome = Outcome(LOCATED, limit.lacks_room_for(size), row=limit.culprit, stop=limit.stop)
     if limit.interface:
-        return Outcome(LOCATED, sentence, advice=f"raise ingress_policing_burst of the interface {limit.interface}")
+        return outcome._replace(advice=f"raise ingress_policing_burst of the interface {limit.interface}")
     if limit.row is None:
-        return Outcome(LOCATED, sentence, advice="raise the rule's burst")
+        return outcome._replace(advice="raise the rule's burst")
     burst = max(limit.rate_kbps // 10, 80 * (size + ETHERNET_HEADER) // 1000)
     guess = Guess(str(burst), "KBIT", "it holds ten packets, or a tenth of a second")
-    return Outcome(LOCATED, sentence, nbctl("set", "QoS", limit.row.uuid, "bandwidth:burst=" + guess), row=_row(limit))
+    return outcome._replace(fix=nbctl("set", "QoS", limit.row.uuid, "bandwidth:burst=" + guess))

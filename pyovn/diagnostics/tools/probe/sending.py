@@ -348,10 +348,11 @@ class Sender:
             return None
         self._session.steps.append(f"a small ping got its reply, and one of {size} bytes did not")
         sentence = f"connections open, but replies of {size} bytes are lost, or else the target ignores large pings"
+        name = self._predicted.destination
         return Outcome(
             UNLOCATED,
             sentence,
-            advice=f"compare the MTUs on the way back, and check the firewall of {self._predicted.destination}",
+            advice=f"compare the MTUs on the way back, and check the firewall and the ingress policing of {name}",
         )
 
     def _failure_on_way_back(self, size: int, *, has_shrunk: bool) -> Outcome | None:
@@ -397,6 +398,8 @@ class Sender:
         sentence = f"small packets pass, but those of {size} bytes are lost"
         advice = "compare the MTUs of all devices on the path, or give the VMs a smaller one"
         wait_on = self._path.later_hosts()
+        if wait_on:
+            advice += "; ingress policing with a small burst on the other host looks the same"
         is_inside = self._plan.question.goal.port is not None
         if isinstance(trial.probe, Ping):
             is_certain = is_inside or bool(self._size)

@@ -404,12 +404,12 @@ def _snat_fault(
 
     applied = applied_rule(question, leg, Stage.LR_OUT_SNAT)
     if is_translated and applied and any(rule.uuid == applied.uuid for rule in rules):
-        problem = f"it leaves with the address {source}, to which external machines cannot reply"
+        problem = f"the packet leaves with the address {source}, to which external machines cannot reply"
         remedy = nbctl("set", "NAT", applied.uuid, "external_ip=" + atom(external_ip))
         fact = f"{problem}: {uplink.name} is on {address.network}"
         return Fault(fact, rule_row(applied, "external_ip"), (remedy,))
 
-    problem = f"it leaves with its own address {source}, to which external machines cannot reply"
+    problem = f"the packet leaves with its own address {source}, to which external machines cannot reply"
     covering = next((rule for rule in rules if is_within(source, rule.logical_ip)), None)
     if covering is not None:
         fact = f"{problem}: {called(router)} has a {covering.type} rule for it"
