@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from tests.clouds.site import UPLINK, is_isolated
-from tests.integration.gateways import FAILOVER, Router, findings_of, running_gateways, yields_ports
+from tests.integration.gateways import Router, findings_of, running_gateways, yields_ports
 from tests.integration.needs import need
 from tests.waiting import eventually
 

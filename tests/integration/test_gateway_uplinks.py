@@ -12,11 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.clouds.site import UPLINK
 from tests.clouds.machines import Machine
+from tests.clouds.site import UPLINK
 from tests.integration.gateways import (
     DRAIN,
-    FAILOVER,
     PROBE,
     PYOVN,
     Router,
@@ -134,7 +133,8 @@ def assert_wrong_vlan_moves_the_router(net, version):
     with net.fabric.wrong_vlan(net.first, "public"):
         net.await_service_by(net.standby)
         address = next_hop(version).partition(":")[2]
-        assert f"the next hop {address} on the physical network public does not answer, {HAS_YIELDED}" in findings_of(net.first)
+        finding = f"the next hop {address} on the physical network public does not answer, {HAS_YIELDED}"
+        assert finding in findings_of(net.first)
 
 
 def assert_drain_moves_the_router(net):

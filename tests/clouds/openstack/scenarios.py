@@ -577,11 +577,8 @@ def test_download_through_snat_survives_the_maintenance_of_both_gateways(site, c
     first = eventually(lambda: cloud.gateway_of(shop.router))
     gateways = [first, *(host for host in cloud.hosts[:2] if host is not first)]
     with contextlib.ExitStack() as stack:
-        for gateway in gateways:
-            stack.enter_context(gateway.configured("ovn-copy-connections", "true"))
         download = stack.enter_context(contextlib.closing(probes.Download(shop.db1, site.outside, WORLD)))
-        # A connection is copied only when it is a few seconds old.
-        eventually(lambda: f"dport={download.server_port})" in gateways[1].sh("ovs-appctl dpctl/dump-conntrack"))
+        download.await_answer()
         for gateway in gateways:
             gateway.sh("pyovn drain")
             download.await_answer()

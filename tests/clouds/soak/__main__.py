@@ -1,13 +1,15 @@
 """Runs a cloud under constant traffic and changes, and causes one fault after the other.
 
 It fails on a forbidden packet, a traceback, a broken connection, an outage beyond its fault's bound, a change without
-effect, a false alarm of `pyovn doctor`, flows that differ from those after a fresh start, and a daemon that keeps
-growing. Its files stay in build/clouds/soak.
+effect, a router that moves although no gateway has a fault, a false alarm of `pyovn doctor`, flows that differ from
+those after a fresh start, and a daemon that keeps growing. Its files stay in build/clouds/soak.
 """
 
 import argparse
 import contextlib
 import os
+import subprocess
+import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from itertools import cycle
@@ -46,6 +48,7 @@ class Soak:
         self._examined = cycle(cloud.nodes)
         self.complaints = []
         self._has_finished = False
+        self._claims = cloud.claims_of_gateway_ports()
         self._worst = {}
         """For each fault, the longest outages of open and of new connections, and the longest wait for a change."""
 
@@ -81,6 +84,10 @@ class Soak:
             *self._outages(fault.name, began, fault.open_bound_s, fault.new_bound_s),
             change.result() or float("inf"),
         ]
+        if fault.may_move_routers:
+            self._cloud.await_preferred_gateways()
+            self._claims = self._cloud.claims_of_gateway_ports()
+        self._check_that_routers_have_stayed(fault.name)
         self._worst[fault.name] = list(map(max, figures, self._worst.get(fault.name, figures)))
         print(
             f"{fault.name}: outages of {figures[0]:.1f} and {figures[1]:.1f} s; a change took {figures[2]:.1f} s",
@@ -95,6 +102,12 @@ class Soak:
             self._complain(checks.false_alarms(next(self._examined)))
         time.sleep(max(0.0, began + CALM_S - time.monotonic()))
         self._outages("No fault", began, UNNOTICED_S, UNNOTICED_S)
+        self._check_that_routers_have_stayed("No fault")
+
+    def _check_that_routers_have_stayed(self, name):
+        claims = self._cloud.claims_of_gateway_ports()
+        self._complain(f"{name}: a router has moved: {line}" for line in sorted(claims - self._claims))
+        self._claims = claims
 
     def _outages(self, name, began, *bounds):
         """Wait until all traffic flows. Returns the longest outages of open and of new connections since `began`."""
@@ -125,6 +138,7 @@ class Soak:
     def finish(self):
         self._complain(self._growth.complaints())
         with self._churn.paused():
+            self._cloud.keep_mac_bindings()
             for host in self._cloud.hosts:
                 self._complain(checks.differences_from_a_fresh_start(self._cloud.cluster, host))
         self._complain(
@@ -165,11 +179,13 @@ def schedule(random, faults, seconds):
 
 def chosen_faults(options):
     faults = [*FAULTS, *(FAULTS_OF_UPSTREAM if options.upstream else FAULTS_OF_OURS)]
-    for fault_with, directory, option in (
-        (upgrade_from, options.previous, "--previous"),
-        (swap_with, options.reference, "--reference"),
+    previous = options.previous and options.previous.absolute()
+    reference = options.reference and options.reference.absolute()
+    for fault, directory, option in (
+        (upgrade_from(previous, "host"), previous, "--previous"),
+        (upgrade_from(previous, "gateway"), previous, "--previous"),
+        (swap_with(reference), reference, "--reference"),
     ):
-        fault = fault_with(directory and directory.absolute())
         if options.upstream or not is_chosen(fault, options):
             continue
         if directory and (directory / "bin/ovs-vsctl").exists():
@@ -181,6 +197,15 @@ def chosen_faults(options):
 
 def is_chosen(fault, options):
     return any(text in fault.name for text in options.only or [""])
+
+
+@contextlib.contextmanager
+def busy_process():
+    with subprocess.Popen([sys.executable, "-c", "while True: pass"]) as process:
+        try:
+            yield
+        finally:
+            process.kill()
 
 
 def main():
@@ -207,6 +232,7 @@ def main():
         "--only", action="append", metavar="TEXT", help="cause only the faults with one of these texts in their name"
     )
     parser.add_argument("--times", type=int, default=1, help="cause each fault at least this often")
+    parser.add_argument("--busy", type=int, default=0, metavar="N", help="keep N further processes busy")
     options = parser.parse_args()
     if not (faults := chosen_faults(options)):
         parser.error("there is no such fault to cause")
@@ -216,6 +242,9 @@ def main():
         )
         traffic = stack.enter_context(Traffic(cloud))
         churn = stack.enter_context(contextlib.closing(Churn(cloud, Random(options.seed))))
+        for _ in range(options.busy):
+            stack.enter_context(busy_process())
+        cloud.await_preferred_gateways()
         soak = Soak(cloud, traffic, churn, Growth(cloud, has_census=not options.upstream))
         stack.callback(soak.report, faults)
         soak.prove_that_forbidden_packets_are_noticed()

@@ -4,8 +4,10 @@ The daemons of `steady_host` and `steady_gateway`, and the first ovn-northd, suf
 be measured.
 """
 
+import re
 import shutil
 import subprocess
+import time
 from typing import NamedTuple
 
 from tests.clouds.machines import Machine
@@ -21,6 +23,7 @@ CENTRAL_IP = "172.24.4.102"
 PUBLIC_VIP = "172.24.4.110"
 PRIVATE_VIP = "10.0.9.9"
 SUBNETS = (1, 2)
+RELEARNING_S = 3
 
 
 class Place(NamedTuple):
@@ -145,6 +148,36 @@ class Cloud:
         commands = f"--if-exists lr-route-del t1 {old_prefix} -- --may-exist lr-route-add t1 {new_prefix} {UPLINK}"
         return self.cluster.sync(commands=commands)
 
+    def claims_of_gateway_ports(self):
+        """The gateways' log lines for the moves of the lasting tenants' routers."""
+        claims = set()
+        for gateway in (self.gateway, self.steady_gateway):
+            for log in (gateway.directory / "log").glob("ovn-controller*.log"):
+                lines = re.findall(r".*Claiming lport cr-t[123]-public .*", gateway.log(log.name))
+                claims.update(f"{gateway}: {line}" for line in lines)
+        return claims
+
+    def await_preferred_gateways(self):
+        for tenant in (1, 2, 3):
+            chassis = self._gateways_of(tenant)[0].chassis
+            command = (
+                f"ovn-sbctl --timeout=10 wait-until Port_Binding cr-t{tenant}-public "
+                f"chassis=$(ovn-sbctl --timeout=10 get Chassis {chassis} _uuid)"
+            )
+            eventually(lambda command=command: self.cluster.client.succeeds(command))
+
+    def keep_mac_bindings(self):
+        """A MAC binding that expires changes the flows, although the configuration is the same."""
+        routers = self.cluster.client.sh("ovn-nbctl --bare --columns=_uuid list Logical_Router").split()
+        self.cluster.commit(*(f"set Logical_Router {each} options:mac_binding_age_threshold=86400" for each in routers))
+        assert self.cluster.sync() is not None, "the hosts do not apply the configuration"
+        # The traffic asks again for an address whose binding has just expired.
+        time.sleep(RELEARNING_S)
+
+    def _gateways_of(self, tenant):
+        """The preferred one comes first."""
+        return (self.gateway, self.steady_gateway) if tenant % 2 else (self.steady_gateway, self.gateway)
+
     def tenant_commands(self, tenant, public):
         """The commands for a router with SNAT at the address ending in `public`, two switches and a port group with
         ACLs.
@@ -152,7 +185,7 @@ class Cloud:
         name = f"t{tenant}"
         address = f"172.24.4.{public}"
         address6 = f"2001:db8:4::{public}"
-        gateways = (self.gateway, self.steady_gateway) if tenant % 2 else (self.steady_gateway, self.gateway)
+        gateways = self._gateways_of(tenant)
         commands = [
             (
                 f"lr-add {name} -- set Logical_Router {name} options:mac_binding_age_threshold=300 "

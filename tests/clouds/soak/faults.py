@@ -9,8 +9,8 @@ from collections.abc import Callable
 from contextlib import contextmanager
 from typing import NamedTuple
 
-from tests.integration.gateways import yields_ports
 from tests.clouds.soak import installations
+from tests.integration.gateways import yields_ports
 from tests.waiting import eventually
 
 HELD_S = 15
@@ -34,6 +34,10 @@ class Fault(NamedTuple):
     """A function that changes the cloud beforehand. It may cause an outage of `OUT_S`, after which all traffic must
     flow again.
     """
+
+    @property
+    def may_move_routers(self):
+        return self.name.startswith("Gateway")
 
 
 def _kill(node, daemon):
@@ -202,20 +206,22 @@ FAULTS_OF_UPSTREAM = (
 """Upstream's gateway keeps its routers."""
 
 
-def upgrade_from(previous):
-    """The fault that upgrades a host from the release in the directory `previous`."""
+def upgrade_from(previous, role):
+    """The fault that upgrades the cloud's `host` or `gateway` from the release in the directory `previous`."""
 
     @contextmanager
     def upgraded(cloud):
-        cloud.host.use_programs(None)
-        with _upgraded(cloud.host):
-            installations.assert_runs(cloud.host, None)
+        node = getattr(cloud, role)
+        node.use_programs(None)
+        with _upgraded(node):
+            installations.assert_runs(node, None)
             yield
 
     def install(cloud):
-        installations.replace_release(cloud.host, previous)
+        installations.replace_release(getattr(cloud, role), previous)
 
-    return Fault("Host upgraded from the previous release", upgraded, 0, RESTARTED_S, RESTARTED_S, install)
+    name = f"{role.capitalize()} upgraded from the previous release"
+    return Fault(name, upgraded, 0, RESTARTED_S, RESTARTED_S, install)
 
 
 def swap_with(upstream):
