@@ -1,6 +1,6 @@
 """Measure the outage when routers move to their standby: after each kind of failure, in a drain, and in its end.
 
-    python bench/failover.py [--of NAME] [--rounds N] [--fault NAME] [ROUTERS]
+    python bench/failover.py [--of NAME] [--rounds N] [--fault NAME] [--json] [ROUTERS...]
 
 It needs root, and runs two gateways and a compute host in network namespaces, with default settings. If
 `PYOVN_REFERENCE` names upstream's directory, a second run has upstream's daemons, which react only to a power failure.
@@ -13,6 +13,7 @@ such as repeated GARPs.
 from __future__ import annotations
 
 import argparse
+import json
 import os
 import random
 import re
@@ -35,6 +36,7 @@ from tests.clouds.probes import Stream
 from tests.clouds.site import UPLINK
 from tests.integration.gateways import DRAIN, Gateways, running_gateways
 from tests.integration.needs import missing
+from tests.waiting import PATIENCE_S
 
 INTERVAL_S = 0.02
 VMS = 4
@@ -99,36 +101,37 @@ def suffer(net: Gateways, fault: Fault, direction: str) -> dict[str, float]:
     return figures
 
 
-def size_of_standby(net: Gateways) -> str:
+def size_of_standby(net: Gateways) -> dict[str, float]:
     flows = re.search(r"flow_count=(\d+)", net.standby.sh("ovs-ofctl dump-aggregate br-int"))
     assert flows is not None
     megabytes = sum(memory_mb(net.standby.pid_of(daemon)) for daemon in DAEMONS)
-    return f"{flows[1]} flows and {megabytes} MB"
+    return {"Standby's flows": int(flows[1]), "Standby's memory, MB": megabytes}
 
 
-def measure(upstream: Path | None, count: int, rounds: int, faults: list[Fault]) -> None:
+def measure(upstream: Path | None, count: int, rounds: int, faults: list[Fault]) -> dict[str, list[float]]:
     figures = defaultdict(list)
     with running_gateways(upstream) as net:
         routers = net.add_routers(count)
         for number in sorted({step * (count - 1) // (VMS - 1) for step in range(VMS)}):
             net.boot(routers[number])
-        net.central.sync()
+        net.central.sh("ovn-nbctl --wait=hv sync", PATIENCE_S + count)
         net.await_sessions()
         net.await_service_by(net.first)
-        print(f"  The standby has {size_of_standby(net)}.", flush=True)
+        for title, size in size_of_standby(net).items():
+            figures[title].append(size)
         for _, direction, fault in product(range(rounds), ("inbound", "outbound"), faults):
             for title, seconds in suffer(net, fault, direction).items():
                 figures[title].append(seconds)
-    for title, seconds in sorted(figures.items()):
-        print(f"  {title:28}{statistics.median(seconds):5.2f} ({min(seconds):.2f}-{max(seconds):.2f})", flush=True)
+    return figures
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("routers", type=int, nargs="?", default=1)
+    parser.add_argument("routers", type=int, nargs="*", default=[1])
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--of", choices=("pyovn", "upstream"), help="measure only among these daemons")
     parser.add_argument("--fault", action="append", choices=FAULTS, help="measure only this; may be repeated")
+    parser.add_argument("--json", action="store_true")
     options = parser.parse_args()
     if reason := missing("ip", "ethtool"):
         print(f"skipped: this benchmark {reason}")
@@ -139,12 +142,20 @@ def main() -> None:
         installations["upstream"] = Path(reference)
     elif options.of == "upstream":
         parser.error("PYOVN_REFERENCE is not set")
-    for name, upstream in installations.items():
+    medians = defaultdict(dict)
+    for count, (name, upstream) in product(options.routers, installations.items()):
         if options.of not in (None, name):
             continue
-        print(f"Routers: {options.routers}. Seconds among {name}'s daemons, as median and range:", flush=True)
-        faults = [FAULTS["power"]] if upstream else [FAULTS[name] for name in options.fault or FAULTS]
-        measure(upstream, options.routers, options.rounds, faults)
+        faults = [FAULTS["power"]] if upstream else [FAULTS[each] for each in options.fault or FAULTS]
+        figures = measure(upstream, count, options.rounds, faults)
+        for title, values in figures.items():
+            medians[f"routers={count}"][f"{name}: {title}"] = statistics.median(values)
+        if not options.json:
+            print(f"Routers: {count}. Among {name}'s daemons, as median and range, with times in seconds:")
+            for title, values in sorted(figures.items()):
+                print(f"  {title:28}{statistics.median(values):5.2f} ({min(values):.2f}-{max(values):.2f})", flush=True)
+    if options.json:
+        print(json.dumps(medians))
 
 
 if __name__ == "__main__":

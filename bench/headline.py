@@ -61,6 +61,8 @@ LEADER_LOST = "the leader loses its power: elapsed until the relays have a new p
 FIRST_VM = "a host's first VM, with ovn-monitor-all"
 CONDITIONAL_VM = "a host's first VM, without ovn-monitor-all"
 START = {"cpu": "Start (s of CPU)", "megabytes": "Memory (MB)"}
+MOVES = ("Drain", "Return", "Lost carrier", "Silent next hop", "Power failure")
+WAYS = ("inbound", "outbound")
 TABLES = {
     "one-host": Table(
         "packets.py --rounds 1 --only one-host ebpf kernel python ovs-tso tcp udp connect ping",
@@ -184,6 +186,18 @@ TABLES = {
         "{column}|{row}",
         DAEMONS,
         {"share of a core, %": "500 BFD sessions (% of a core)"},
+    ),
+    "failover": Table(
+        "failover.py --rounds 1",
+        ("1 200 1000", "1 200 1000 --fault power"),
+        "{column}|{row}",
+        {"routers=1": "1 router", "routers=200": "200 routers", "routers=1000": "1,000 routers"},
+        {
+            **{f"pyovn: {move}, {way}": f"{move}, {way} (s)" for move in MOVES for way in WAYS},
+            **{f"upstream: Power failure, {way}": f"Upstream: power failure, {way} (s)" for way in WAYS},
+            "pyovn: Standby's flows": "The standby's flows",
+            "upstream: Standby's flows": "Upstream: the standby's flows",
+        },
     ),
     "controller": Table(
         "host.py --rounds 3",
