@@ -53,7 +53,7 @@ FAULTS = {
         f"node1# {SET}ovn-bridge-mappings=x:br-ex",
         "vm1 internet",
         "node1",
-        "no bridge to the physical network physnet1",
+        "no bridge mapping for the physical network physnet1",
     ),
     "missing bridge": (
         f"node1# {SET}ovn-bridge-mappings=physnet1:gone",

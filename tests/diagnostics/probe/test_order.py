@@ -174,7 +174,7 @@ def _answers(trial, mistake):
     site = trial.site
     if not trial.make(mistake):
         return None
-    nearest = [each for each in trial._nearest(mistake, Random(0)) if each.sender.node][:NEAR]
+    nearest = [each for each in trial.nearest(mistake, Random(0)) if each.sender.node][:NEAR]
     broken = next((each for each in nearest if not site.works(each)), None)
     if broken is None or not site.lab.nodes[broken.sender.node].running:
         return None

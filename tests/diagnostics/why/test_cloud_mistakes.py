@@ -17,8 +17,11 @@ NEIGHBOR_AT_VIP = port("twin", "02:00:00:00:01:09 10.0.1.100", switch="web")
 TENANT_AT_VIP = f"ls-add tenant -- {port('twin', '02:00:00:00:09:09 10.0.1.100', switch='tenant')}"
 ROUTED_BALANCER = f"{BALANCER} -- lr-lb-add r1 shop"
 PROVIDER_VM = port("public", "02:00:00:00:03:09 172.16.0.9", switch="outside")
-RESOLVED = "static-mac-binding-add r1-outside 172.16.0.9 02:00:00:00:09:09"
-"""Stands for a MAC binding that outlives the address."""
+LEARNED = (
+    "node1# ovn-sbctl create MAC_Binding logical_port=r1-outside ip=172.16.0.9 'mac=\"02:00:00:00:09:09\"' "
+    "datapath=$(ovn-sbctl get Port_Binding r1-outside datapath)"
+)
+"""A sign that a machine outside has the address. Without one, the answers about it are *unknown*."""
 
 
 def connects(net, address):
@@ -79,6 +82,7 @@ def test_check_refuses_every_change_while_a_name_is_ambiguous(net):
     ids=["a VIP takes a VM's address", "a port takes an external address"],
 )
 def test_check_refuses_a_change_that_gives_an_address_another_meaning(net, address, commands):
+    type_in(net, LEARNED)
     assert check(net, f"must vm1 {address} tcp/80").status == 0
     assert gate(net, f"must vm1 {address} tcp/80", commands).status == 1
 
@@ -228,12 +232,12 @@ def test_gateway_port_may_have_a_mac_address_that_people_often_choose(net):
         ("10.96.0.9", "lb-add shop 10.96.0.9:80 10.0.2.2:80 -- ls-lb-add web shop", "lb-del shop"),
         (
             "172.16.0.9",
-            f"lb-add shop 172.16.0.9:80 10.0.2.2:80 -- ls-lb-add web shop -- {RESOLVED}",
+            f"lb-add shop 172.16.0.9:80 10.0.2.2:80 -- ls-lb-add web shop\n{LEARNED}",
             "lb-del shop 172.16.0.9:80",
         ),
         (
             "172.16.0.9",
-            f"lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2 -- {RESOLVED}",
+            f"lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2\n{LEARNED}",
             "lr-nat-del r1 dnat_and_snat 172.16.0.9",
         ),
         ("10.0.1.100", ROUTED_BALANCER, "--may-exist lb-add shop 10.0.1.100:80 10.0.22.2:80"),

@@ -258,7 +258,7 @@ def test_answer_is_unknown_for_an_address_that_only_the_port_security_of_a_provi
         type_in(
             net, f"{port(name, addresses, switch='outside')} -- lsp-set-port-security {name} '{addresses} 172.16.0.200'"
         )
-    for target, status in (("172.16.0.200", 2), ("near@172.16.0.200", 0), ("172.16.0.201", 0), ("near", 0)):
+    for target, status in (("172.16.0.200", 2), ("near@172.16.0.200", 0), ("172.16.0.254", 0), ("near", 0)):
         assert statuses(net, f"vm1 {target}", "--no-hosts") == {status}, target
     for target, status in (("172.16.0.200", 2), ("172.16.0.192/28", 2), ("near@172.16.0.200", 1), ("172.16.0.201", 0)):
         assert net.sh("node1", f"echo never internet {target} tcp/80 | pyovn check -").status == status, target

@@ -123,8 +123,10 @@ def _floating_next_hop(network: ReadNetwork, journey: Journey, step: Step, port:
     mac = step.fields[slot.ETH_DST]
     if not isinstance(mac, int) or not is_gateway_port(port) or mac in macs_in(port.addresses):
         return
-    for rule in network.northbound.where(nb.NAT, "external_mac", format_mac(mac)):
-        for number, boxes in cases(step.destination, step.boxes):
-            if not is_within(text_of(number, ipv6=journey.sent.ipv6), rule.external_ip):
-                sentence = f"the next hop {rule.external_ip} is a floating IP, and may not forward the packets"
-                yield doubt(sentence, boxes, fate=Fate.AT_RISK)
+    rules = network.northbound.where(nb.NAT, "external_mac", format_mac(mac))
+    floating_ips = sorted(rule.external_ip for rule in rules)
+    for number, boxes in cases(step.destination, step.boxes):
+        address = text_of(number, ipv6=journey.sent.ipv6)
+        if floating_ips and not any(is_within(address, each) for each in floating_ips):
+            sentence = f"the next hop {floating_ips[0]} is a floating IP, and may not forward the packets"
+            yield doubt(sentence, boxes, fate=Fate.AT_RISK)
