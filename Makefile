@@ -1,7 +1,6 @@
 # `make help` lists the targets, from their comments that begin with two hash signs.
 
-# The search runs at most once, on first use, because it takes a second where pyenv is installed.
-PYTHON ?= $(eval PYTHON := $(shell for p in python3.14 python3.13 python3.12 python3.11 python3; do command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done))$(PYTHON)
+PYTHON ?= python3.15
 VENV := .venv
 BIN := $(VENV)/bin
 # These conflict with pyovn's package and would start daemons, so they are only unpacked, into $(VENV)/debian.
@@ -12,8 +11,6 @@ TESTS ?= tests
 WORKERS ?= 2
 KERNELS ?= 6.1 6.12
 KERNEL_SCRIPTS ?= module ebpf counters guests oracle
-# The Pythons that `make release-check` tests besides the default one: the one that never frees interned strings, and the newest.
-PYTHONS ?= 3.12 3.14
 CLOUDS ?= $(patsubst tests/clouds/test_%.py,%,$(wildcard tests/clouds/test_*.py))
 # The release that the soak and `make test-previous` run: the newest commit in the changelog's table.
 PREVIOUS ?= $(shell sed -n 's/^| [0-9.]* | `\(.*\)` |$$/\1/p' CHANGELOG.md | head -n 1)
@@ -26,7 +23,7 @@ BUILT := build/compiled-O$(or $(PYOVN_OPT_LEVEL),2)$(if $(findstring sanitize,$(
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: help demo quick test coverage lock test-oldest test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-arm64 test-clients test-clouds soak test-previous test-dist dist bundle tools-file unpack-bundle deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
+.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-arm64 test-clients test-clouds soak test-previous test-dist dist bundle tools-file unpack-bundle deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -35,7 +32,7 @@ INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
 demo:  ## Install pyovn into .venv, and show a simulated network
 	@if [ ! -e $(VENV)/.installed ] && $(PYTHON) -m pip --version >/dev/null 2>&1; then \
 	    { [ -e $(BIN)/python ] || $(PYTHON) -m venv --without-pip $(VENV); $(INSTALL_PACKAGE); } & \
-	    PIP_ROOT_USER_ACTION=ignore $(PYTHON) -m pip install -q --disable-pip-version-check --upgrade --target build/demo 'msgspec>=0.20,<1' && \
+	    PIP_ROOT_USER_ACTION=ignore $(PYTHON) -m pip install -q --disable-pip-version-check --upgrade --target build/demo 'msgspec>=0.23,<1' && \
 	    PYTHONPATH=build/demo $(PYTHON) -m pyovn.programs.pyovn demo; status=$$?; wait $$! && exit $$status; \
 	else $(INSTALL_PACKAGE) && $(BIN)/pyovn demo; fi
 	@echo 'The programs are in $(BIN); `. $(BIN)/activate` puts them on your PATH.'
@@ -49,14 +46,6 @@ quick: $(VENV)/.developing  ## Run the fastest tests
 
 test: $(VENV)/.developing system  ## Run the short tests; TESTS=PATH selects some
 	$(PYTEST) $(TESTS) -m 'not long'
-
-# `make test` and the test for growth on another Python, in a copy of the checkout: `make test-python-3.12`.
-test-python-%:  ## Run them on another Python, such as 3.12
-	sh tests/other_python.sh $*
-
-# The same with the oldest version of each library that pyproject.toml allows.
-test-oldest:  ## Run them with the oldest libraries
-	sh tests/other_python.sh 3.11 oldest
 
 # The lines and branches that the tests of `make test` run in pytest's processes; daemons that they start are not measured.
 coverage: $(VENV)/.developing system  ## Run them with a report of coverage
@@ -185,7 +174,7 @@ check: lint test  ## Run lint and test
 
 # All suites that .ci/run leaves out, with a table of their results. It resumes an earlier run; RELEASE_CHECK=--help lists its options.
 release-check: $(VENV)/.developing  ## Run all suites that CI leaves out
-	@$(BIN)/python -m tests.suites --pythons $(PYTHONS) --kernels $(KERNELS) --clouds $(CLOUDS) --records build/release-check $(RELEASE_CHECK)
+	@$(BIN)/python -m tests.suites --kernels $(KERNELS) --clouds $(CLOUDS) --records build/release-check $(RELEASE_CHECK)
 
 # Compiles the modules that setup.py lists with mypyc, without changing what Python imports.
 build-compiled: $(BUILT)/.done
@@ -250,7 +239,7 @@ system-clients: system
 
 # A Python without `ensurepip` (Debian's) gets a virtual environment without pip, and the system's pip installs into it.
 $(VENV)/bin/python:
-	@test -n "$(PYTHON)" || { echo "make: python: none of version 3.11 or later was found; install one or set PYTHON=" >&2; exit 1; }
+	@command -v $(PYTHON) >/dev/null || { echo "make: $(PYTHON) was not found; install Python 3.15, or name a later one with PYTHON=" >&2; exit 1; }
 	$(PYTHON) -m venv $(VENV) 2>/dev/null || $(PYTHON) -m venv --without-pip $(VENV)
 
 $(VENV)/.installed: pyproject.toml setup.py launchers/launcher.sh | $(VENV)/bin/python
@@ -262,7 +251,7 @@ $(VENV)/.developing: $(LOCK) pyproject.toml setup.py launchers/launcher.sh | $(V
 	sh -c '$(BIN)/python -m pip --version >/dev/null 2>&1 && exec $(BIN)/python -m pip install -q --disable-pip-version-check -c $(LOCK) pip -e ".[dev]" || exec $(PYTHON) -m pip --python $(BIN)/python install -q --disable-pip-version-check -c $(LOCK) pip -e ".[dev]"'
 	@touch $@ $(VENV)/.installed
 
-# Locks the newest versions that pyproject.toml allows. Run it with the oldest supported Python.
+# Locks the newest versions that pyproject.toml allows.
 lock:  ## Update the versions of the development tools
 	$(PYTHON) -m venv --clear build/lock
 	build/lock/bin/python -m pip install -q --disable-pip-version-check --upgrade -c debian/requirements.txt -c debian/requirements-compiled.txt -e ".[dev]"

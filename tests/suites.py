@@ -75,9 +75,6 @@ def all_suites(options, commit):
     if modules == COMPILED:
         yield Suite("test", ("test", f"TESTS={' '.join(OF_COMPILED_MODULES)}"), COMPILED)
     yield Suite("test-long", ("test-long",), modules)
-    for version in options.pythons:
-        yield Suite(f"python-{version}", (f"test-python-{version}",), SOURCES)
-    yield Suite("test-oldest", ("test-oldest",), SOURCES)
     yield Suite("test-reference", ("test-reference",), modules, (REFERENCE, "PYOVN_OLDER"), uses_reference=True)
     yield Suite("test-previous", ("test-previous",), modules, (ROOT,))
     yield from kernel_suites(options.kernels, modules)
@@ -239,7 +236,6 @@ def parse(arguments):
     add("--again", action="store_true", help="also run the suites that have passed on this commit")
     add("--uncompiled", action="store_true", help="test the sources instead of the compiled modules")
     add("--report", action="store_true", help="run nothing, and only print the table")
-    add("--pythons", nargs="*", default=[], metavar="VERSION", help="the Pythons to test besides this one")
     add("--kernels", nargs="*", default=[], metavar="VERSION", help="the kernels, oldest first")
     add("--clouds", nargs="*", default=[], metavar="NAME")
     add("--records", type=Path, required=True, metavar="DIRECTORY", help="where results and logs are kept")

@@ -7,6 +7,7 @@ from __future__ import annotations
 import ast
 import gc
 import re
+import tomllib
 from collections.abc import Iterator, Mapping
 from functools import cache
 from graphlib import TopologicalSorter
@@ -399,3 +400,9 @@ def test_only_one_module_reads_the_options_that_name_the_databases() -> None:
     }
     # The other module looks for `sb` in the name of a file.
     assert readers == {"pyovn/commands/databases.py", "pyovn/commands/why/history_log.py"}
+
+
+def test_the_lower_bound_of_each_library_is_the_version_that_is_tested() -> None:
+    lists = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["pyovn"].values()
+    lowest = {line.partition(",")[0].replace(">=", "==") for lines in lists for line in lines}
+    assert lowest <= set((ROOT / "requirements-dev.txt").read_text().splitlines())

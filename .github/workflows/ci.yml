@@ -21,9 +21,12 @@ jobs:
       image: debian:12
       options: --privileged --init
     steps:
-      - run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make python3 python3-venv
+      - run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - run: git config --global --add safe.directory "$PWD"
       - run: .ci/run

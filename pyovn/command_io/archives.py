@@ -12,12 +12,12 @@ import lzma
 import os
 import re
 import stat
-import sys
 import tarfile
 import tempfile
 import zipfile
 import zlib
 from collections.abc import Callable
+from compression import zstd
 from functools import partial
 from typing import IO, Any, NamedTuple, cast
 
@@ -25,11 +25,6 @@ from pyovn.command_io.xz import MAGIC as _XZ
 from pyovn.command_io.xz import Stream, XzStream
 from pyovn.core.listing import counted, some_of
 from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 HEAD = 1024
 CHUNK = 1 << 20

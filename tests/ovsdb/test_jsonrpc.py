@@ -97,7 +97,7 @@ def test_framing_time_is_linear_in_the_message_size(piece: bytes) -> None:
 @pytest.mark.parametrize("piece", [b"[" * 4096, b'{"":' * 1024, b"[1," * 1365])
 def test_deeply_nested_json_is_refused_before_the_message_is_complete(piece):
     with pytest.raises(ProtocolError, match="nesting depth"):
-        # Python 3.14 limits the depth by the size of the stack, which has room for several hundred thousand levels.
+        # Python limits the depth by the size of the stack, which has room for several hundred thousand levels.
         check_linear(piece, 1200)
 
 

@@ -125,7 +125,7 @@ def test_option_shows_the_traceback():
     status, text = failing_pyovn("TypeError('bad')", "--traceback", "why")
     assert status == 2
     assert text.startswith("Traceback")
-    # From Python 3.13 on, the line of source code follows the function's name.
+    # The line of source code follows the function's name.
     lines = [line for line in text.splitlines(keepends=True) if not line.startswith("    ")]
     assert "".join(lines).endswith("in fail\nTypeError: bad\n")
 

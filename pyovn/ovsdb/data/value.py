@@ -121,10 +121,7 @@ def _read_strings(given: Any, resolve: Resolve) -> dict[str, str]:
 
 
 def _shared_key(key: str) -> Any:
-    """The one object for equal map keys, because most rows of a table have the same few keys.
-
-    `sys.intern` would not do: clouds put names into keys, and Python 3.12 never frees an interned string.
-    """
+    """The one object for equal map keys, because most rows of a table have the same few keys."""
     found = _KEYS.known.get(key)
     if found is None:
         return _KEYS.remember(key, key, len(key))

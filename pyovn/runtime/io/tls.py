@@ -142,7 +142,8 @@ class Tls(Identity):
         message, or "".
         """
         shown: Any = sock
-        chain = shown._sslobj.get_unverified_chain()  # Public as SSLSocket.get_unverified_chain from Python 3.13 on.
+        # The public method gives only the encoded certificates, without their names.
+        chain = shown._sslobj.get_unverified_chain()
         if not chain:
             return "the server sent no certificate"
         fields = chain[-1].get_info()
@@ -259,30 +260,9 @@ def _allow(context: ssl.SSLContext, settings: TlsSettings) -> None:
         if settings.ssl_ciphers:
             context.set_ciphers(settings.ssl_ciphers)
         if settings.ssl_ciphersuites:
-            set_ciphersuites(context, settings.ssl_ciphersuites)
+            context.set_ciphersuites(settings.ssl_ciphersuites)
     except ssl.SSLError as error:
         log.error("%s %s: %s", settings.ssl_ciphers, settings.ssl_ciphersuites, error.reason or error)
-
-
-def set_ciphersuites(context: ssl.SSLContext, suites: str) -> None:
-    """Set the cipher suites of TLS 1.3; raises `ssl.SSLError` if none is valid.
-
-    Python has a function for this from 3.15 on.
-    """
-    own: Any = getattr(context, "set_ciphersuites", None)
-    if own is not None:
-        own(suites)
-        return
-    import _ssl
-    import ctypes
-
-    call = ctypes.CDLL(_ssl.__file__).SSL_CTX_set_ciphersuites
-    call.argtypes = (ctypes.c_void_p, ctypes.c_char_p)
-    call.restype = ctypes.c_int
-    # The pointer to OpenSSL's context is the first member of CPython's object.
-    handle = ctypes.c_void_p.from_address(id(context) + object.__basicsize__)
-    if not call(handle.value, suites.encode()):
-        raise ssl.SSLError(1, "No cipher can be selected.")
 
 
 @contextlib.contextmanager
