@@ -99,7 +99,7 @@ class SourceLoader(importlib.machinery.SourceFileLoader):
     def get_code(self, fullname):
         try:
             return super().get_code(fullname)
-        except (EOFError, ImportError, TypeError, ValueError):
+        except EOFError, ImportError, TypeError, ValueError:
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(importlib.util.cache_from_source(self.path))
             return super().get_code(fullname)

@@ -35,7 +35,7 @@ def file_of(test_id):
 def _read(path):
     try:
         return json.loads(path.read_text())
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         return {}
 
 

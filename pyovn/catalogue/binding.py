@@ -14,7 +14,7 @@ The tools see different things. Each has a subclass of `Facts`, and a condition 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fate, Fault, Row, Strength
 from pyovn.catalogue.fix import Blank, Guess, Rebind, atom, command, nbctl
@@ -419,7 +419,7 @@ def _has_remote_host(port: Port, facts: Facts) -> Fault:
     return without_remote_host(port)
 
 
-Condition: TypeAlias = Callable[[Port, Facts], Fault | None]
+type Condition = Callable[[Port, Facts], Fault | None]
 
 _BY_TYPE: dict[str, Sequence[Condition]] = {
     "": (

@@ -75,5 +75,5 @@ def decode(reply: str) -> GatewayState | None:
     """None if the reply is invalid."""
     try:
         return msgspec.json.decode(reply, type=GatewayState)
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeError, RecursionError:
         return None

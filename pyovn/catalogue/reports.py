@@ -103,6 +103,6 @@ def _fact(line: str, sentence: str) -> HostFact | None:
         return None
     try:
         fact: HostFact = msgspec.json.decode(text, type=HostFact)
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeError, RecursionError:
         return None
     return fact

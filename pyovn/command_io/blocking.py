@@ -167,7 +167,7 @@ class BlockingClient:
         self._sock.settimeout(QUIET_S)
         try:
             self._text += self._recv()
-        except (TimeoutError, ConnectError):
+        except TimeoutError, ConnectError:
             # The connection may have ended right after a complete message, so let the caller parse the buffer.
             return True
         finally:

@@ -21,12 +21,12 @@ def ask(command: str, *arguments: str, is_long: bool = False, daemons: tuple[str
         try:
             with open(f"{directory}/{name}.pid", "rb") as pidfile:
                 client = blocking.connect(f"unix:{directory}/{name}.{int(pidfile.readline(32))}.ctl")
-        except (OSError, ValueError, blocking.ConnectError):
+        except OSError, ValueError, blocking.ConnectError:
             continue
         try:
             if not is_long or command in str(client.call("list-commands", [], PATIENCE_S)):
                 return str(client.call(command, list(arguments), None if is_long else PATIENCE_S))
-        except (blocking.CallError, blocking.ConnectError, TimeoutError):
+        except blocking.CallError, blocking.ConnectError, TimeoutError:
             continue
         finally:
             client.close()

@@ -56,7 +56,7 @@ class ThisHost:
         try:
             with closing(connect(f"unix:{socket_of(f'{daemon[:3]}-appctl', daemon, self._env)}")) as client:
                 return str(client.call(command, [], REPLY_TIMEOUT_S)).strip()
-        except (AppctlError, CallError, ConnectError, TimeoutError):
+        except AppctlError, CallError, ConnectError, TimeoutError:
             return None
 
     @contextmanager

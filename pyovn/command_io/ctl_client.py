@@ -68,7 +68,7 @@ class CtlClient:
         """
         try:
             self._connection.call("echo", [], self._target.silence_s or None)
-        except (ConnectError, TimeoutError):
+        except ConnectError, TimeoutError:
             self._connection.close()
             self._connection = reach(self._target)._connection
 

@@ -10,10 +10,8 @@ import sys
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from typing import NoReturn, ParamSpec, TypeVar
+    from typing import NoReturn
 
-    P = ParamSpec("P")
-    T = TypeVar("T")
 
 PIPE_CLOSED = 141
 """The exit status as shells show it for SIGPIPE. The signal itself stays ignored, because a closed socket raises it
@@ -21,7 +19,7 @@ too.
 """
 
 
-def entry_point(main: Callable[P, T]) -> Callable[P, T]:
+def entry_point[**P, T](main: Callable[P, T]) -> Callable[P, T]:
     """Decorate a program's `main`, so that the process ends with `PIPE_CLOSED` when its output cannot be written to a
     pipe.
     """

@@ -26,5 +26,5 @@ def file_kind(path: str) -> int | None:
     """The type bits of a file's mode, such as `SOCKET`; None if there is no such file."""
     try:
         return posix.stat(path).st_mode & _S_IFMT
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None

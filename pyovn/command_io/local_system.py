@@ -14,7 +14,7 @@ from contextlib import closing
 from functools import cached_property, partial
 from ipaddress import ip_address
 from queue import Empty, SimpleQueue
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.options import options_of
@@ -41,7 +41,6 @@ if TYPE_CHECKING:
     from pyovn.command_io.packet_capture import DeviceFinder
     from pyovn.diagnostics.tools.probe.host import Capture, Pattern, Watched
 
-_Result = TypeVar("_Result")
 _FAILURES = (OSError, AppctlError, CommandError, Unreachable, blocking.ConnectError)
 
 
@@ -55,7 +54,7 @@ def _connect_to_daemon(daemon: str) -> blocking.BlockingClient:
         return blocking.connect(
             f"unix:{plain if daemon.endswith('_db') else socket_of(f'{daemon[:3]}-appctl', daemon, os.environ)}"
         )
-    except (AppctlError, blocking.ConnectError):
+    except AppctlError, blocking.ConnectError:
         if daemon.endswith("_db") or not os.path.exists(plain):
             raise
     return blocking.connect(f"unix:{plain}")
@@ -86,7 +85,7 @@ class LocalSystem:
             raise OutOfTime
         return min(left_s, self._timeout_s)
 
-    def _bounded(self, peer: str, *calls: Callable[[], _Result]) -> _Result:
+    def _bounded[Result](self, peer: str, *calls: Callable[[], Result]) -> Result:
         """Run `calls` in threads, and return the outcome of the first to finish.
 
         A peer that times out is not asked again. Threads that still wait for it end with the process.
@@ -94,9 +93,9 @@ class LocalSystem:
         if peer in self._silent:
             raise self._silent[peer]
         wait_s = self._wait_s()
-        outcomes: SimpleQueue[_Result | Exception] = SimpleQueue()
+        outcomes: SimpleQueue[Result | Exception] = SimpleQueue()
 
-        def work(call: Callable[[], _Result]) -> None:
+        def work(call: Callable[[], Result]) -> None:
             try:
                 outcomes.put(call())
             except Exception as error:
@@ -108,7 +107,7 @@ class LocalSystem:
             if isinstance(outcome := outcomes.get(timeout=wait_s), Exception):
                 raise outcome
             return outcome
-        except (Empty, TimeoutError):
+        except Empty, TimeoutError:
             if wait_s < self._timeout_s:
                 raise OutOfTime from None
             self._silent[peer] = NoAnswer(f"{peer} gave no answer within {self._timeout_s} s")
@@ -257,7 +256,7 @@ class LocalSystem:
             raise CannotCheck(
                 f"cannot read the other end of {device} without CAP_NET_ADMIN; run pyovn doctor as root"
             ) from None
-        except (OSError, KeyError):
+        except OSError, KeyError:
             raise CannotCheck(f"cannot read the other end of {device}") from None
 
     def now(self) -> float:

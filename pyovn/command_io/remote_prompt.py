@@ -146,7 +146,7 @@ def _is_held(directory: str) -> bool:
     try:
         with open(os.path.join(directory, PID_FILE), "rb") as file:
             fcntl.lockf(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-    except (BlockingIOError, PermissionError):
+    except BlockingIOError, PermissionError:
         return True
     except OSError:
         return False

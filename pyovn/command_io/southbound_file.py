@@ -6,7 +6,7 @@ Most questions need those of a few datapaths, or none.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from pyovn.cli.client import CommandError
 from pyovn.ovsdb.change import Change
@@ -17,8 +17,6 @@ from pyovn.ovsdb.foreign import row_fitter
 from pyovn.ovsdb.row import Ref, Table, tables_of
 from pyovn.ovsdb.storage.deferred import DeferredRows
 from pyovn.schemas import sb
-
-T = TypeVar("T", bound=Table)
 
 
 class FileFlows(Mapping[str, Table]):
@@ -75,12 +73,12 @@ class SouthboundFile(Local):
         self._flows = flows
         self._has_reported_flows = False
 
-    def rows(self, table: type[T]) -> Mapping[Ref[T], T]:
+    def rows[T: Table](self, table: type[T]) -> Mapping[Ref[T], T]:
         if table is sb.LogicalFlow:
             return cast("Mapping[Ref[T], T]", self._flows)
         return super().rows(table)
 
-    def find(self, table: type[T], column: str, value: Any) -> Iterable[T]:
+    def find[T: Table](self, table: type[T], column: str, value: Any) -> Iterable[T]:
         if table is sb.LogicalFlow:
             return cast("list[T]", self._flows.find(column, value))
         return super().find(table, column, value)

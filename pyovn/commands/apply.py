@@ -274,7 +274,7 @@ def _commit(call: Call, client: Client, operations: list[Any], progress: Progres
     counting = progress.increment() if progress else []
     try:
         results = client.call("transact", [NORTHBOUND, *operations, comment, *counting])
-    except (Unreachable, TimedOut):
+    except Unreachable, TimedOut:
         raise CommandError("the server did not confirm the commit; --diff shows whether it has taken place") from None
     for result in results:
         if result and result.get("error") == "timed out":
@@ -298,7 +298,7 @@ def _wait(call: Call, client: Client, progress: Progress, goal: int) -> None:
             if not behind:
                 return
             client.wait(1)
-    except (TimedOut, Unreachable):
+    except TimedOut, Unreachable:
         pass
     who = "ovn-northd has" if "sb_cfg" in behind else "some hosts have"
     raise CommandError(f"the database agrees with the file, but {who} not confirmed that; see `pyovn problems`")

@@ -26,7 +26,6 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
     from types import ModuleType
-    from typing import TypeVar
 
     from pyovn.cli.client import Client, Writer
     from pyovn.commands.invocation import Invocation
@@ -46,7 +45,6 @@ if TYPE_CHECKING:
     from pyovn.ovsdb.row import Table
     from pyovn.ovsdb.storage.log import Contents
 
-    _Result = TypeVar("_Result")
 
 NORTHBOUND = "OVN_Northbound"
 SOUTHBOUND = "OVN_Southbound"
@@ -370,7 +368,7 @@ class Databases:
 
         return ReadNetwork(northbound, southbound, outside=self.outside(), provenance=self.provenance())
 
-    def settled(self, network: ReadNetwork, ask: Callable[[ReadNetwork], _Result]) -> _Result:
+    def settled[Result](self, network: ReadNetwork, ask: Callable[[ReadNetwork], Result]) -> Result:
         """The result of `ask`, after ovn-northd has had a moment to catch up.
 
         Just after a change, the southbound database lags behind the northbound one. If the question has met such a

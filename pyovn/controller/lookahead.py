@@ -142,7 +142,7 @@ class Lookahead:
         try:
             tables = msgspec.convert(reply.result, dict[str, dict[str, dict[str, Any]]])
             self._received = [row for table in COLUMNS for row in _decode_rows(table, tables.get(table.__table__, {}))]
-        except (msgspec.ValidationError, OvsdbError):
+        except msgspec.ValidationError, OvsdbError:
             self.is_refused = True
 
     def add_hints(self) -> None:

@@ -12,11 +12,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from itertools import count
-from typing import TypeAlias, TypeVar
 
-T = TypeVar("T")
-
-Steps: TypeAlias = Iterator[None]
+type Steps = Iterator[None]
 """A generator that may be paused at each yield."""
 
 SHARE_NS = 4_000_000
@@ -45,7 +42,7 @@ class Budget:
         end = self.deadline()
         return all(clock() < end for _ in steps)
 
-    def some(self, items: Iterable[T]) -> Iterator[T]:
+    def some[T](self, items: Iterable[T]) -> Iterator[T]:
         """Yield items until the caller has spent one share on them."""
         end = self.deadline()
         for item in items:

@@ -9,9 +9,8 @@ from __future__ import annotations
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from typing import Any, TypeVar
+    from typing import Any
 
-    F = TypeVar("F", bound=Callable[..., Any])
 
 MIN_REMOVED = 5000
 LONG_TEXT = 512
@@ -23,7 +22,7 @@ takes about fifty times its own size.
 _clearers: list[Callable[[], None]] = []
 
 
-def clearable_cache(size: int) -> Callable[[F], F]:
+def clearable_cache[F: Callable[..., Any]](size: int) -> Callable[[F], F]:
     """Like `lru_cache`, but `clear_caches` also empties the cache."""
 
     def decorate(function: F) -> F:
@@ -43,7 +42,7 @@ def clearable_cache(size: int) -> Callable[[F], F]:
     return decorate
 
 
-def text_cache(size: int) -> Callable[[F], F]:
+def text_cache[F: Callable[..., Any]](size: int) -> Callable[[F], F]:
     """Like `clearable_cache`, for a function of one text that command-line tools use too.
 
     Importing `functools` would add a quarter to their run time. So this cache is a dictionary, which is emptied when it

@@ -6,12 +6,9 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Hashable, Iterator
-from typing import Generic, TypeVar
-
-Item = TypeVar("Item")
 
 
-class RoundRobin(Generic[Item]):
+class RoundRobin[Item]:
     """One first-in, first-out queue for each key. `popleft` serves the keys round-robin."""
 
     __slots__ = ("_length", "_queues")
@@ -63,7 +60,7 @@ class RoundRobin(Generic[Item]):
         self._length = 0
 
 
-class FairQueue(Generic[Item]):
+class FairQueue[Item]:
     """A queue of at most `limit` items, served round-robin by port and, within a port, by destination.
 
     A port therefore cannot get a larger share by sending to more destinations.

@@ -32,7 +32,7 @@ def _scanner() -> Callable[[str, int], tuple[Any, int]]:
 
         scan: Callable[[str, int], tuple[Any, int]] = make_scanner(_ScannerSettings)  # type: ignore[arg-type]
         scan("[0]", 0)
-    except (ImportError, AttributeError, TypeError):
+    except ImportError, AttributeError, TypeError:
         from json import JSONDecoder
 
         return JSONDecoder().raw_decode
@@ -47,7 +47,7 @@ def _encoder(separators: tuple[str, str], sort_keys: bool) -> Callable[[Any, int
             None, _refuse, encode_basestring, None, *separators, sort_keys, False, True
         )
         encode([0], 0)
-    except (ImportError, TypeError):
+    except ImportError, TypeError:
         from json import JSONEncoder
 
         encoder = JSONEncoder(ensure_ascii=False, sort_keys=sort_keys, separators=(separators[1], separators[0]))

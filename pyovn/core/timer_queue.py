@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 from heapq import heappop, heappush
-from typing import Generic, TypeVar
 
 from pyovn.core.machine import NEVER
 
-Key = TypeVar("Key", bound=Hashable)
 
-
-class TimerQueue(Generic[Key]):
+class TimerQueue[Key: Hashable]:
     """Keys ordered by deadline; keys with equal deadlines keep the order in which they were added."""
 
     def __init__(self) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import struct
 from functools import cache
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from pyovn.ebpf.language import Map
 from pyovn.ebpf.operations import FETCH_ADD, FRAME_POINTER, JA, JGE, MOV, Function, Label, Op, Operand, Var, allocate
@@ -22,7 +22,7 @@ _SIZES = {4: 0x00, 2: 0x08, 1: 0x10, 8: 0x18}
 _MAP_DESCRIPTOR = 1
 _MAP_VALUE = 2
 
-Immediate: TypeAlias = int | Label | Map[Any]
+type Immediate = int | Label | Map[Any]
 
 
 class Encoded(NamedTuple):

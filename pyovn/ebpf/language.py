@@ -18,7 +18,7 @@ import inspect
 import platform
 from collections.abc import Callable
 from dataclasses import field, make_dataclass
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Generic, TypeVar, cast, get_args, get_origin
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, cast, get_args, get_origin
 
 u8 = Annotated[int, ctypes.c_uint8]
 u16 = Annotated[int, ctypes.c_uint16]
@@ -60,14 +60,11 @@ class Context(Struct):
     """The name of the kernel's structure."""
 
 
-Function = TypeVar("Function", bound=Callable[..., Any])
-Key = TypeVar("Key", bound=Struct)
-Value = TypeVar("Value", bound=Struct)
 SEPARATE: set[object] = set()
 HELPERS: dict[object, int] = {}
 
 
-def separate(function: Function) -> Function:
+def separate[Function: Callable[..., Any]](function: Function) -> Function:
     """Compile the function as a BPF subprogram instead of inlining it, so that the verifier checks it only once.
 
     It takes up to five numbers or Structs, and returns a number. Such calls nest at most eight deep, and share 512
@@ -78,7 +75,7 @@ def separate(function: Function) -> Function:
     return function
 
 
-def helper(number: int) -> Callable[[Function], Function]:
+def helper[Function: Callable[..., Any]](number: int) -> Callable[[Function], Function]:
     """Declare the function as the kernel helper with this number (bpf-helpers(7))."""
 
     def register(function: Function) -> Function:
@@ -98,7 +95,7 @@ def offsetof(kind: type[Struct], name: str) -> int:
     return int(getattr(kind, name).offset)
 
 
-def as_dataclass(kind: type[Value]) -> type[Value]:
+def as_dataclass[Value: Struct](kind: type[Value]) -> type[Value]:
     """A dataclass with the fields of a Struct, which CPython reads faster. eBPF programs cannot call this.
 
     The fields must be numbers or arrays of Structs. Unlike a Struct, the dataclass does not truncate numbers to the
@@ -135,7 +132,7 @@ def below(number: int, limit: int) -> int:
     return number
 
 
-def view(memory: Struct, kind: type[Value]) -> Value:
+def view[Value: Struct](memory: Struct, kind: type[Value]) -> Value:
     """Reinterpret the memory as another Struct, without copying."""
     return kind.from_buffer(memory)
 
@@ -218,7 +215,7 @@ class Atomic(Struct):
         return self.compare_exchange(old, new) == old
 
 
-class Map(Generic[Value]):
+class Map[Value: Struct]:
     """The declaration of an eBPF map: memory that persists between runs of a program. The loader creates the map."""
 
     def __init__(self, name: str, value: type[Value], length: int) -> None:
@@ -227,18 +224,18 @@ class Map(Generic[Value]):
         self.length = length
 
 
-class Array(Map[Value]):
+class Array[Value: Struct](Map[Value]):
     """An array map. The user space process that loads the program can access it through mmap."""
 
     def __getitem__(self, index: int) -> Value:
         raise NotImplementedError
 
 
-class PerCpu(Array[Value]):
+class PerCpu[Value: Struct](Array[Value]):
     """An array with a separate copy for each CPU."""
 
 
-class Hash(Map[Value], Generic[Key, Value]):
+class Hash[Key: Struct, Value: Struct](Map[Value]):
     """A hash map, filled from user space.
 
     The kernel reuses a removed value's memory at once, even while an eBPF program reads it.

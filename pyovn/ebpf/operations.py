@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import dataclass, field
 from itertools import chain
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from pyovn.ebpf.language import Map
 
@@ -48,8 +48,8 @@ class Label:
 
 
 FRAME = Var()
-Operand: TypeAlias = Var | int
-Kind: TypeAlias = Literal[
+type Operand = Var | int
+type Kind = Literal[
     "move",
     "alu",
     "swap",

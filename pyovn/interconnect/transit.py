@@ -6,7 +6,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from pyovn.interconnect.keys import binding_of, datapath_key, fits, in_vxlan, switch_binding
 from pyovn.interconnect.zone import my_zone
@@ -15,11 +14,9 @@ from pyovn.query.edits.values import Edit, Remove, differing, differing_key, new
 from pyovn.schemas import ic_nb, ic_sb, nb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig
 
-L = TypeVar("L", nb.LogicalSwitch, nb.LogicalRouter)
-
 
 @dataclass(frozen=True)
-class Transit(Generic[L]):
+class Transit[L: (nb.LogicalSwitch, nb.LogicalRouter)]:
     """Pairs a table of transit switches or routers (`shared`) with this zone's table of logical ones (`own`).
 
     A row of `own` names its transit datapath under the key `mark` in `column`.

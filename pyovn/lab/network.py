@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from math import isfinite
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from pyovn.core.arguments import seconds_of
 from pyovn.core.mistake import Mistake, Refused
@@ -35,7 +35,6 @@ from pyovn.schemas import nb, sb
 if TYPE_CHECKING:
     from pyovn.lab.real.lab_sockets import Sockets
 
-T = TypeVar("T", bound=Table)
 TUTORIALS = Path(__file__).with_name("tutorials")
 ELECTION_S = 6.0
 """The time in which BFD sessions come up, and a gateway port reaches its preferred host."""
@@ -321,7 +320,7 @@ class Network(Compute):
         """
         return CapturedFrames(self.device(name), match)
 
-    def rows(self, table: type[T]) -> list[T]:
+    def rows[T: Table](self, table: type[T]) -> list[T]:
         """The rows of a table of `pyovn.schemas`, in the databases of the central node."""
         with self.lock:
             databases = [

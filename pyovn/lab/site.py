@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from functools import wraps
 from threading import RLock
-from typing import Concatenate, ParamSpec, TypeVar
+from typing import Concatenate
 
 from pyovn.core.mistake import Failed
 from pyovn.lab.link import Link
@@ -18,12 +18,8 @@ from pyovn.lab.unix.shell import Outcome
 SOUTHBOUND_PORT = 6642
 SYNC_S = 10
 
-S = TypeVar("S", bound="LabSite")
-P = ParamSpec("P")
-R = TypeVar("R")
 
-
-def locked(method: Callable[Concatenate[S, P], R]) -> Callable[Concatenate[S, P], R]:
+def locked[S: "LabSite", **P, R](method: Callable[Concatenate[S, P], R]) -> Callable[Concatenate[S, P], R]:
     """Hold the site's lock during a method that reads the databases, which the clients of its sockets change in another
     thread.
     """

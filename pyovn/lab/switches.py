@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import lru_cache
 from ipaddress import ip_address, ip_interface, ip_network
-from typing import TypeVar, cast
+from typing import cast
 
 from pyovn.lab.guest.packets import Address
 from pyovn.ovsdb.engine.database import Database
@@ -19,24 +19,22 @@ from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 from pyovn.topology.addressing import Subnet, conflict, numbered, subnet_for_port
 
-T = TypeVar("T", bound=Table)
-
 USUAL_LENGTH = {4: 24, 6: 64}
 """The prefix length that a VM assumes if no row names its subnet."""
 
 _MAC = re.compile(r"[0-9a-f]{2}(:[0-9a-f]{2}){5}")
 
 
-def rows_of(database: Database, table: type[T]) -> Mapping[str, T]:
+def rows_of[T: Table](database: Database, table: type[T]) -> Mapping[str, T]:
     return cast("Mapping[str, T]", database.tables[table.__table__].rows)
 
 
-def rows_with(database: Database, table: type[T], column: str, value: object) -> list[T]:
+def rows_with[T: Table](database: Database, table: type[T], column: str, value: object) -> list[T]:
     rows = rows_of(database, table)
     return [rows[uuid] for uuid in database.tables[table.__table__].find(column, value)]
 
 
-def owners_of_port(database: Database, table: type[T], port: str) -> list[T]:
+def owners_of_port[T: Table](database: Database, table: type[T], port: str) -> list[T]:
     """The switches or routers that have the port with this UUID."""
     rows = rows_of(database, table)
     return [rows[uuid] for uuid in database.tables[table.__table__].find_holding("ports", port)]

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterator
 from itertools import chain
 from operator import attrgetter
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.core.caches import clearable_cache
 from pyovn.core.value import Value
@@ -21,7 +21,7 @@ from pyovn.openflow.fields import FIELDS, Field
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
 
-Term: TypeAlias = tuple[int, int, int]
+type Term = tuple[int, int, int]
 """One condition of a `Match`: (slot, value, mask). A slot is the index of a packet field in the flow key."""
 
 

@@ -7,13 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from hashlib import blake2b
-from typing import TypeAlias
 
 from pyovn.logical.expression import And, Compare, Expression, Resident, Truth
 from pyovn.logical.sets import Range, common, complement, contains, merge, top_of
 from pyovn.logical.simplify import simplify
 
-Box: TypeAlias = dict[tuple[str, int], tuple[Range, ...]]
+type Box = dict[tuple[str, int], tuple[Range, ...]]
 """The merged ranges of allowed values, keyed by (field name, width in bits). A missing field may have any value."""
 
 MAX_BOXES = 2000

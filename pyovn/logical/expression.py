@@ -6,7 +6,7 @@ Negation is applied to the comparisons, so there is no `not`.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.core.value import Value
 from pyovn.logical.lexer import quote
@@ -51,7 +51,7 @@ class Resident(Value, frozen=True):
     negated: bool = False
 
 
-Expression: TypeAlias = Compare | And | Or | Truth | Resident
+type Expression = Compare | And | Or | Truth | Resident
 
 JOINTS = (And, Or)
 """The expression classes that have subexpressions, for `isinstance`."""

@@ -6,14 +6,13 @@ OpenFlow's conjunctive matches can express each such clause.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import TypeAlias
 
 from pyovn.logical.expression import And, Compare, Expression, Or, Truth, conjoin, disjoin
 from pyovn.logical.sets import Cube, absorb, intersect
 from pyovn.logical.symbols import Symbol
 
-Values: TypeAlias = tuple[Cube, ...] | tuple[str, ...]
-Clause: TypeAlias = Mapping[Symbol, Values]
+type Values = tuple[Cube, ...] | tuple[str, ...]
+type Clause = Mapping[Symbol, Values]
 
 
 def _both(left: Values, right: Values) -> Values:

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
 from ipaddress import IPv4Interface, IPv6Interface
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.core.number import whole_number
 from pyovn.core.value import Value
@@ -19,9 +19,9 @@ from pyovn.packet.address import link_local, parse_mac
 from pyovn.packet.address_list import parse_address_list, parse_prefix, split_words
 from pyovn.packet.flow import PacketFields
 
-Span: TypeAlias = tuple[int, int]
+type Span = tuple[int, int]
 """A value with a mask."""
-Interface: TypeAlias = IPv4Interface | IPv6Interface
+type Interface = IPv4Interface | IPv6Interface
 
 EXACT = (1 << 48) - 1
 ANY_ROUTER = (0x00005E000100, EXACT - 0xFF), (0x00005E000200, EXACT - 0xFF)

@@ -9,10 +9,9 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TypeAlias
 
-Cube: TypeAlias = tuple[int, int]
-Range: TypeAlias = tuple[int, int]
+type Cube = tuple[int, int]
+type Range = tuple[int, int]
 
 MANY = 64
 """The number of cube pairs above which converting to ranges is faster than intersecting every pair."""

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from functools import cache, cached_property
-from typing import Any, TypeVar
+from typing import Any
 
 from pyovn.core.caches import clearable_cache
 from pyovn.core.value import Value
@@ -31,8 +31,6 @@ from pyovn.logical.expression import And, Compare, Expression, Or, Resident
 from pyovn.logical.lexer import Cursor, LogicalError, Token, spans, tokenize
 from pyovn.logical.parser import NO_SCOPE, FieldRef, Name, Scope, parse, parse_field
 from pyovn.logical.symbols import SYMBOLS
-
-A = TypeVar("A")
 
 _KEPT = 1 << 12
 _KEEPING_NAMES = Scope(keeps_names=True)
@@ -215,7 +213,7 @@ class ActionUses:
             return False
         return any(token.kind == "id" and token.name in keywords for token in tokenize(self.text))
 
-    def of(self, kind: type[A]) -> list[A]:
+    def of[A](self, kind: type[A]) -> list[A]:
         """The actions of a class that apply to the packet itself."""
         return [action for action in self.actions if isinstance(action, kind)]
 
@@ -223,7 +221,7 @@ class ActionUses:
         """Whether an action of one of these classes applies to the packet itself."""
         return any(isinstance(action, kinds) for action in self.actions)
 
-    def anywhere(self, kind: type[A]) -> list[A]:
+    def anywhere[A](self, kind: type[A]) -> list[A]:
         """Like `of`, but also those in braces, which apply to a copy, a reply or the connection."""
         return [action for action in _with_nested(self.actions) if isinstance(action, kind)]
 

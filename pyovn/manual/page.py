@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 
 class Heading(NamedTuple):
@@ -35,7 +35,7 @@ class Example(NamedTuple):
     text: str
 
 
-Part: TypeAlias = Heading | Paragraph | Entry | Example
+type Part = Heading | Paragraph | Entry | Example
 
 
 class Page(NamedTuple):

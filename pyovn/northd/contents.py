@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterator
 from functools import wraps
 from itertools import chain
-from typing import Any, TypeVar
+from typing import Any
 
 from pyovn.northd import dhcp_relay, load_balancers, topology
 from pyovn.northd.drops import sampled
@@ -222,9 +222,6 @@ TRANSLATION: tuple[Callable[[Engine, Nat], Iterator[Flow]], ...] = (
 """Generators of the flows that translate addresses. They run only for NAT rules for which `Nat.is_placed` is true."""
 
 
-I = TypeVar("I")  # noqa: E741 - item
-
-
 def _switch_query(generator: Callable[[Engine, Switch], Iterator[Flow]]) -> Callable[[Engine, str], Iterator[Placed]]:
     """Turn a generator into a query that takes a switch's UUID, and places the flows on that switch."""
 
@@ -401,7 +398,7 @@ def _is_enabled(db: Engine, ref: str) -> bool:
     return router is not None and router.enabled
 
 
-def _with_drop_samples(unit: Callable[[Engine, I], Iterator[Placed]]) -> Callable[[Engine, I], Iterator[Placed]]:
+def _with_drop_samples[I](unit: Callable[[Engine, I], Iterator[Placed]]) -> Callable[[Engine, I], Iterator[Placed]]:
     """Wrap a generator so that its drop flows get a sample action, if drops are sampled."""
 
     @wraps(unit)

@@ -12,7 +12,7 @@ from pyovn.openflow.fields import FIELDS, Field, Subfield
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Final, TypeAlias
+    from typing import Final
 
 THIS_TABLE: Final = 0xFF
 """The value of `table` in `Resubmit` and `Ct` if none is given."""
@@ -445,14 +445,14 @@ class GotoTable(Value, frozen=True):
     table: int
 
 
-Action: TypeAlias = (
+type Action = (
     "Output | OutputTruncated | OutputField | Controller | Group | Resubmit | Bundle | SetField | Move | DeleteField | "
     "Push | Pop | DecTtl | SetTunnel | SetQueue | PopQueue | Enqueue | SetVlanVid | SetVlanPcp | PushVlan | PopVlan | "
     "PushMpls | PopMpls | DecMplsTtl | Nat | Ct | CtClear | Note | Clone | Learn | Conjunction | Sample | "
     "CheckPktLarger | Multipath | FinTimeout | Exit | Meter | ClearActions | WriteActions | WriteMetadata | GotoTable "
     "| DebugRecirc | DebugSlow | Encap | Decap"
 )
-Actions: TypeAlias = "tuple[Action, ...]"
+type Actions = tuple[Action, ...]
 
 __all__ = [
     "MODIFIERS",

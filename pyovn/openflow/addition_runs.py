@@ -94,7 +94,7 @@ def read_run(data: bytes, at: int, version: int) -> tuple[AdditionRun, list[byte
         try:
             match, match_end = decode_match(frame, _HEAD.size)
             actions = decode_instructions(frame[match_end:], version)
-        except (OpenFlowError, struct.error, IndexError, RecursionError):
+        except OpenFlowError, struct.error, IndexError, RecursionError:
             break
         flows.append((xid, FlowMod(match, actions, add, table, priority, cookie)))
         frames.append(frame)

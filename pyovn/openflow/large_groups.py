@@ -7,12 +7,9 @@ and also if it has to send the statistics of a group with more than `MAX_COUNTED
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import TypeVar
 
 from pyovn.core.value import replace
 from pyovn.openflow.messages.groups import BUCKET_LAST, GroupCommand, GroupDesc, GroupDescRequest, GroupMod, GroupStats
-
-Entry = TypeVar("Entry", GroupDesc, GroupStats)
 
 MAX_BUCKETS = 400
 """This many of OVN's largest buckets fit into a message."""
@@ -35,7 +32,7 @@ def safe_description_requests(groups: Iterable[GroupStats]) -> list[GroupDescReq
     return [GroupDescRequest(group.group_id) for group in groups if len(group.buckets) <= MAX_BUCKETS]
 
 
-def joined(entries: Iterable[Entry]) -> list[Entry]:
+def joined[Entry: (GroupDesc, GroupStats)](entries: Iterable[Entry]) -> list[Entry]:
     """One entry for each group, with the buckets of all its entries."""
     groups: dict[int, Entry] = {}
     for entry in entries:

@@ -118,7 +118,7 @@ class WireForm:
         message: Message
         try:
             message, end = self.layout.read(data, start, data[0], more=self.has_more(data))
-        except (error, IndexError):
+        except error, IndexError:
             end = -1
         except RecursionError:
             raise OpenFlowError(Fault.OFPBAC_TOO_MANY, "message is nested too deeply") from None

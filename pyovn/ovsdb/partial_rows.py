@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import repeat
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from pyovn.ovsdb.row import Table, column_type, default_of, make
-
-T = TypeVar("T", bound=Table)
 
 
 class _NotFetched:
@@ -23,7 +21,7 @@ class _NotFetched:
     __bool__ = __eq__ = __hash__ = __str__ = _refuse
 
 
-def typed_rows(table: type[T], rows: Sequence[Mapping[str, Any]]) -> list[T]:
+def typed_rows[T: Table](table: type[T], rows: Sequence[Mapping[str, Any]]) -> list[T]:
     """Convert rows that have the same columns, with sets as lists or as their only element."""
     if not rows:
         return []

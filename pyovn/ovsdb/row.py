@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache
 from operator import attrgetter
 from types import ModuleType
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Generic, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self, cast
 
 from msgspec import structs
 
@@ -39,13 +39,12 @@ else:
 
     HOW = {"frozen": True, "eq": False, "gc": False}
 
-T = TypeVar("T")
 
 NO_UUID = "00000000-0000-0000-0000-000000000000"
 """The default value of uuid columns."""
 
 
-class Ref(str, Generic[T]):
+class Ref[T](str):
     """The uuid of a row of table T: 36 characters in lower case; a plain `str` at run time, for fast dict look-ups."""
 
     __slots__ = ()
@@ -139,13 +138,11 @@ class Table(Struct, metaclass=TableType):
         return f"{type(self).__name__}({self.uuid!r}{columns})"
 
 
-Row = TypeVar("Row", bound=Table)
-
 _replace: Callable[..., Any] = structs.replace
 _make = _StructMeta.__call__
 
 
-def make(table: type[Row], uuid: str, values: Iterable[object], version: str = "") -> Row:
+def make[Row: Table](table: type[Row], uuid: str, values: Iterable[object], version: str = "") -> Row:
     """Create a row from values in the order of the class's columns; fast, nothing is checked."""
     made: Row = _make(table, uuid, version, *values)
     return made
@@ -172,13 +169,13 @@ def values_of(row: Table) -> dict[str, Any]:
     return dict(zip(type(row).__columns__, columns_of(row)))
 
 
-def replace(row: Row, **columns: Any) -> Row:
+def replace[Row: Table](row: Row, **columns: Any) -> Row:
     """The row (same uuid) with these columns changed."""
     assert columns.keys() <= set(type(row).__columns__), f"{type(row).__name__} has no column among {sorted(columns)}"
     return replaced(row, columns, row.version)
 
 
-def replaced(row: Row, columns: Mapping[str, Any], version: str) -> Row:
+def replaced[Row: Table](row: Row, columns: Mapping[str, Any], version: str) -> Row:
     """The row with these columns changed, at this version."""
     made: Row = _replace(row, version=version, **columns)
     return made

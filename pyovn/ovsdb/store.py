@@ -7,15 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.data.schema import DatabaseSchema
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Condition, Operation, Result
 from pyovn.ovsdb.row import Ref, Table, columns_of
-
-T = TypeVar("T", bound=Table)
 
 
 @dataclass(slots=True)
@@ -52,10 +50,10 @@ class Store(Hashable, Protocol):
     def schema(self) -> DatabaseSchema | None:
         """The server's schema, which may be of another release; None until it is known."""
 
-    def rows(self, table: type[T]) -> Mapping[Ref[T], T]:
+    def rows[T: Table](self, table: type[T]) -> Mapping[Ref[T], T]:
         """All rows of the table by uuid: a live view that must not be changed or kept across commits."""
 
-    def find(self, table: type[T], column: str, value: Any) -> Iterable[T]:
+    def find[T: Table](self, table: type[T], column: str, value: Any) -> Iterable[T]:
         """The rows whose column equals the value, found by an index."""
 
     def version(self, table: type[Table]) -> object:

@@ -10,7 +10,7 @@ def parse_ipv4(text: str) -> int | None:
     try:
         first, second, third, fourth = text.split(".")
         return _OCTETS[first] << 24 | _OCTETS[second] << 16 | _OCTETS[third] << 8 | _OCTETS[fourth]
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return None
 
 

@@ -7,11 +7,11 @@ fields above an invalid layer are zero.
 from __future__ import annotations
 
 from struct import Struct
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from pyovn.packet import slot
 
-PacketFields: TypeAlias = list[int]
+type PacketFields = list[int]
 """A packet's fields, often called a flow: one integer for each index ("slot") that `slot.py` defines. A field that the
 packet lacks is 0.
 """

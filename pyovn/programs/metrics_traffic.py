@@ -56,7 +56,7 @@ def _sources_as_json(find_node: Callable[[], Node]) -> str:
         remotes = node.remote(SOUTHBOUND), northbound_of(node)
         tls = node.client_tls_files() if any("ssl:" in remote for remote in remotes) else {}
         return json.dumps(Sources(switch_of(node, os.environ), *remotes, tls))
-    except (CannotCheck, OutOfTime):
+    except CannotCheck, OutOfTime:
         return ""
 
 

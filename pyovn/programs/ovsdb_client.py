@@ -92,7 +92,7 @@ def _carry_out_patiently(name: str, remote: str, options: Options, process: Plai
         # Retry, because the server may not be running yet, or may restart.
         try:
             _carry_out(name, remote, options, process)
-        except (_Unreachable, ConnectError):
+        except _Unreachable, ConnectError:
             process.ready()
             process.pause(RETRY_S)
         else:

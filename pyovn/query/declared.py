@@ -4,11 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass
-from typing import Any, Generic, NamedTuple, Protocol, TypeVar
-
-I = TypeVar("I")  # noqa: E741 - item
-K = TypeVar("K", bound=Hashable)
-V = TypeVar("V", bound=Hashable)
+from typing import Any, NamedTuple, Protocol
 
 Source = Any
 """The input of a collection. Its items are the row UUIDs of a table or of a `Some` filter, the answers of an `Each`, or
@@ -43,7 +39,7 @@ class Change(Protocol):
 class Buckets(Protocol):
     """The part of the engine's interface that reads indexes."""
 
-    def bucket(self, declared: Index[K, V], key: K) -> tuple[V, ...]:
+    def bucket[K: Hashable, V: Hashable](self, declared: Index[K, V], key: K) -> tuple[V, ...]:
         """The values of an index under `key`, sorted."""
 
 
@@ -59,7 +55,7 @@ class Some:
 
 
 @dataclass(frozen=True, eq=False)
-class Each(Generic[I]):
+class Each[I]:
     """The set of answers that the queries of `parts` yield for the items of their sources. A query applied to one item
     is a *unit*.
 
@@ -75,7 +71,7 @@ class Each(Generic[I]):
 
 
 @dataclass(frozen=True, eq=False)
-class Index(Generic[K, V]):
+class Index[K: Hashable, V: Hashable]:
     """A collection of (key, value) pairs.
 
     `index(db, key)` returns the sorted values for one key, and records the dependency.
@@ -90,7 +86,7 @@ class Index(Generic[K, V]):
 
 
 @dataclass(frozen=True, eq=False)
-class Cross(Generic[I]):
+class Cross[I]:
     """A cross product: the results of a pure function for each pair of values that have the same key in two indexes.
 
     No cell is kept for a pair: a new value is combined with the values of the other index, and the results of a removed
@@ -111,7 +107,7 @@ class Cross(Generic[I]):
 Declared = Each[Any] | Index[Any, Any] | Cross[Any]
 
 
-class Difference(NamedTuple, Generic[I]):
+class Difference[I](NamedTuple):
     """The answers that a collection has gained and lost since the last `take`."""
 
     gained: tuple[I, ...]

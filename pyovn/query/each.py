@@ -10,22 +10,17 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import replace
 from itertools import count
-from typing import Any, TypeVar
+from typing import Any
 
 from pyovn.query.declared import DEFERRED, Cross, Each, Index, Some, Source
 from pyovn.query.engine import Engine
 
-T = TypeVar("T")
-I = TypeVar("I")  # noqa: E741 - item
-K = TypeVar("K", bound=Hashable)
-V = TypeVar("V", bound=Hashable)
-W = TypeVar("W", bound=Hashable)
-D = TypeVar("D", Each[Any], Index[Any, Any], Cross[Any])
-
 _orders = count()
 
 
-def cross(left: Index[Any, V], right: Index[Any, W], function: Callable[[V, W], Iterable[I]]) -> Cross[I]:
+def cross[V: Hashable, W: Hashable, I](
+    left: Index[Any, V], right: Index[Any, W], function: Callable[[V, W], Iterable[I]]
+) -> Cross[I]:
     """Declare a collection of the results of `function` for each pair of values that share a key in two indexes.
 
     It must be pure.
@@ -33,12 +28,12 @@ def cross(left: Index[Any, V], right: Index[Any, W], function: Callable[[V, W], 
     return Cross(left, right, function, next(_orders))
 
 
-def some(table: type[T], test: Callable[[T], bool]) -> Some:
+def some[T](table: type[T], test: Callable[[T], bool]) -> Some:
     """Declare a source: the rows of `table` that pass `test`."""
     return Some(table, test)
 
 
-def each(*parts: tuple[Source, Callable[[Engine, Any], Iterable[I]]]) -> Each[I]:
+def each[I](*parts: tuple[Source, Callable[[Engine, Any], Iterable[I]]]) -> Each[I]:
     """Declare a collection.
 
     For each (source, query) in `parts`, it holds everything that the query yields for each item of the source.
@@ -46,7 +41,7 @@ def each(*parts: tuple[Source, Callable[[Engine, Any], Iterable[I]]]) -> Each[I]
     return Each(parts, next(_orders))
 
 
-def bag(*parts: tuple[Source, Callable[[Engine, Any], Iterable[I]]]) -> Each[I]:
+def bag[I](*parts: tuple[Source, Callable[[Engine, Any], Iterable[I]]]) -> Each[I]:
     """Like `each`, but equal answers are not merged.
 
     This saves memory when there are very many, or when the reader counts them itself.
@@ -54,7 +49,9 @@ def bag(*parts: tuple[Source, Callable[[Engine, Any], Iterable[I]]]) -> Each[I]:
     return Each(parts, next(_orders), counted=False)
 
 
-def index(*parts: tuple[Source, Callable[[Engine, Any], Iterable[tuple[K, V]]]]) -> Index[K, V]:
+def index[K: Hashable, V: Hashable](
+    *parts: tuple[Source, Callable[[Engine, Any], Iterable[tuple[K, V]]]],
+) -> Index[K, V]:
     """Declare an index.
 
     For each (source, query) in `parts`, it holds the (key, value) pairs that the query yields for each item.
@@ -62,7 +59,7 @@ def index(*parts: tuple[Source, Callable[[Engine, Any], Iterable[tuple[K, V]]]])
     return Index(parts, next(_orders))
 
 
-def deferred(declared: D) -> D:
+def deferred[D: (Each[Any], Index[Any, Any], Cross[Any])](declared: D) -> D:
     """Mark a collection as deferred: queries do not wait for it, so `Engine.advance` can compute it a little at a time.
 
     Only other deferred collections may read it.

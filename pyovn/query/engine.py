@@ -45,20 +45,13 @@ from heapq import heappop
 from itertools import groupby
 from operator import attrgetter
 from types import GeneratorType
-from typing import Any, Concatenate, Final, Generic, ParamSpec, TypeVar, overload
+from typing import Any, Concatenate, Final, overload
 
 from pyovn.core.failure import log_skipped, place_of
 from pyovn.query._column_index import Buckets, changed_keys, join, keys_of, leave
 from pyovn.query.cell import CLEAN, DEAD, DIRTY, FAILED, SUSPECT, Cell, invalidate
 from pyovn.query.declared import DEFERRED, Change, Cross, Declared, Difference, Each, Index, Some
 from pyovn.query.live import LEFT, RIGHT, Live
-
-T = TypeVar("T")
-I = TypeVar("I")  # noqa: E741 - item
-K = TypeVar("K", bound=Hashable)
-V = TypeVar("V", bound=Hashable)
-P = ParamSpec("P")
-R = TypeVar("R")
 
 ANY_ORDER: Final = float("inf")
 """An order above that of every collection."""
@@ -73,7 +66,7 @@ MIN_ROOTS = 100
 """The results of at least this many calls from outside the engine are kept."""
 
 
-class Query(Generic[P, R]):
+class Query[**P, R]:
     """A memoized function; called like the function itself."""
 
     def __init__(self, function: Callable[Concatenate[Engine, P], R]) -> None:
@@ -90,7 +83,7 @@ _PROJECTIONS: Final[set[Callable[..., Any]]] = set()
 """Functions that read nothing but rows."""
 
 
-def projection(function: Callable[Concatenate[Engine, P], R]) -> Query[P, R]:
+def projection[**P, R](function: Callable[Concatenate[Engine, P], R]) -> Query[P, R]:
     """A query that reads rows (`get`, `every`, `find`) and nothing else, such as a few columns of a large row.
 
     It is recomputed as soon as a row has changed, and its readers are invalidated only if the result differs. So a
@@ -100,7 +93,7 @@ def projection(function: Callable[Concatenate[Engine, P], R]) -> Query[P, R]:
     return Query(function)
 
 
-def query(function: Callable[Concatenate[Engine, P], R]) -> Query[P, R]:
+def query[**P, R](function: Callable[Concatenate[Engine, P], R]) -> Query[P, R]:
     """Turn a plain function of an engine and hashable values into a memoized query.
 
     A generator's output is cached as a tuple.
@@ -255,7 +248,7 @@ class Engine:
 
     # Reading rows and indexes, from within queries
 
-    def get(self, table: type[T], ref: str) -> T | None:
+    def get[T](self, table: type[T], ref: str) -> T | None:
         """The row, or None if it does not exist."""
         reading = self.reading
         if reading is not None:
@@ -302,7 +295,7 @@ class Engine:
         """`referrers(LogicalSwitch, "ports", ref)`: the rows whose reference column names `ref`."""
         return self.find(table, column, ref)
 
-    def bucket(self, declared: Index[K, V], key: K) -> tuple[V, ...]:
+    def bucket[K: Hashable, V: Hashable](self, declared: Index[K, V], key: K) -> tuple[V, ...]:
         """The values of an index under `key`, sorted."""
         live = self._live_of.get(declared) or self._live(declared)
         if self._pending_collections and self._is_pending(declared.order):
@@ -469,10 +462,10 @@ class Engine:
     # Maintaining and reading collections
 
     @overload
-    def take(self, declared: Each[I] | Cross[I]) -> Difference[I]: ...
+    def take[I](self, declared: Each[I] | Cross[I]) -> Difference[I]: ...
 
     @overload
-    def take(self, declared: Index[K, V]) -> Difference[tuple[K, V]]: ...
+    def take[K: Hashable, V: Hashable](self, declared: Index[K, V]) -> Difference[tuple[K, V]]: ...
 
     def take(self, declared: Declared) -> Difference[Any]:
         """The answers that the collection has gained and lost since the last call.
@@ -492,10 +485,10 @@ class Engine:
                 self._live_of[declared].rewind()
 
     @overload
-    def items(self, declared: Each[I] | Cross[I]) -> Collection[I]: ...
+    def items[I](self, declared: Each[I] | Cross[I]) -> Collection[I]: ...
 
     @overload
-    def items(self, declared: Index[K, V]) -> Collection[tuple[K, V]]: ...
+    def items[K: Hashable, V: Hashable](self, declared: Index[K, V]) -> Collection[tuple[K, V]]: ...
 
     def items(self, declared: Declared) -> Collection[Any]:
         """Everything in the collection now, for an index its pairs; not for use in queries."""
@@ -520,7 +513,7 @@ class Engine:
             self._live(declared)
         self._settle_all(declared.order)
 
-    def answer_early(self, last_input: Declared, function: Callable[[Engine], R]) -> R:
+    def answer_early[R](self, last_input: Declared, function: Callable[[Engine], R]) -> R:
         """Call queries without updating the collections that were declared after `last_input`.
 
         They must read none of those. This is for an urgent answer while `catch_up` has much work left.
@@ -579,7 +572,7 @@ class Engine:
         self.collect()
         return not self._is_pending(max_order)
 
-    def take_so_far(self, declared: Each[I] | Cross[I]) -> Difference[I]:
+    def take_so_far[I](self, declared: Each[I] | Cross[I]) -> Difference[I]:
         """Like `take`, but returns only the changes that `advance` has already computed."""
         return self._live(declared).take()
 

@@ -81,7 +81,7 @@ class _Walk:
             entry = directory.parent if name == ".." else directory / name
             try:
                 status = entry.lstat()
-            except (FileNotFoundError, NotADirectoryError):
+            except FileNotFoundError, NotADirectoryError:
                 yield from self._of_file(directory, directory.lstat())
                 return
             yield from self._of_entry(directory, entry, status)

@@ -147,7 +147,7 @@ def is_issued_by(certificate_text: str, authority_text: str) -> bool:
             key.verify(*signed, algorithm)
         else:
             return False
-    except (InvalidSignature, UnsupportedAlgorithm):
+    except InvalidSignature, UnsupportedAlgorithm:
         return False
     return True
 
@@ -205,7 +205,7 @@ def _reading(what: str) -> Iterator[None]:
     """Replace the library's errors, whose types vary and whose texts are about its parser."""
     try:
         yield
-    except (ValueError, TypeError, KeyError, UnsupportedAlgorithm, x509.InvalidVersion):
+    except ValueError, TypeError, KeyError, UnsupportedAlgorithm, x509.InvalidVersion:
         raise ValueError(f"expected {what} in PEM format") from None
 
 

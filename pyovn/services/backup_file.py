@@ -82,7 +82,7 @@ def read_backup(file: Path) -> Backup:
         try:
             with zipfile.ZipFile(stream) as archive:
                 return _read(archive, file)
-        except (zipfile.BadZipFile, zlib.error, EOFError, OSError, RuntimeError, KeyError, TypeError, ValueError):
+        except zipfile.BadZipFile, zlib.error, EOFError, OSError, RuntimeError, KeyError, TypeError, ValueError:
             raise ServiceError(f"{file} is damaged, or is not from `ovn-ctl backup`; nothing was restored") from None
 
 

@@ -82,7 +82,7 @@ def _connecting_member(address: str, say: Callable[[str], object]) -> str:
         listener = socket.create_server(
             (remote.host, remote.port), family=socket.AF_INET6 if ":" in remote.host else socket.AF_INET
         )
-    except (RemoteError, OSError):
+    except RemoteError, OSError:
         # ovsdb-tool or the server reports an address that cannot be used.
         return ""
     with listener:

@@ -20,7 +20,7 @@ import time
 from contextlib import suppress
 from hashlib import sha256
 from ipaddress import ip_address
-from typing import NamedTuple, TextIO, TypeVar, get_type_hints
+from typing import NamedTuple, TextIO, get_type_hints
 
 from pyovn.services.commands import ServiceError
 
@@ -35,8 +35,6 @@ HOST, CLIENT, MEMBER = KINDS = "host", "northbound", "central"
 _PREFIX = "ovn1."
 _FOREIGN = re.compile(r"[^A-Za-z0-9_.-]")
 _ADDRESS = re.compile(r"\A(?=.{1,61}\Z)[0-9A-Fa-f.:]+(%[\w-]+(\.\w+)?)?\Z")
-
-T = TypeVar("T", bound=tuple[object, ...])
 
 
 class Token(NamedTuple):
@@ -91,7 +89,7 @@ def encode(message: tuple[object, ...]) -> bytes:
     return json.dumps(message, separators=(",", ":")).encode()
 
 
-def decode(data: bytes, kind: type[T]) -> T | None:
+def decode[T: tuple[object, ...]](data: bytes, kind: type[T]) -> T | None:
     """Decode a message of type `kind`; None if the data is anything else. Fields with defaults may be missing."""
     with suppress(ValueError, TypeError, RecursionError):
         values = json.loads(data) if len(data) <= MAX_MESSAGE else None

@@ -12,7 +12,7 @@ import ssl
 from contextlib import ExitStack
 from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pyovn.cli.services.settings import Settings
 from pyovn.runtime import pki
@@ -40,8 +40,6 @@ are relays.
 ASK_S = 5
 SPARE_FILES, SPARE_BYTES = 8, 1 << 15
 """The number and the size of the files for which `join` needs space."""
-
-Answer = TypeVar("Answer", Welcome, MemberWelcome)
 
 
 class Membership(NamedTuple):
@@ -139,7 +137,7 @@ def apply(token: Token, request: str) -> Welcome:
     return apply_as(Welcome, token, request)
 
 
-def apply_as(kind: type[Answer], token: Token, request: str) -> Answer:
+def apply_as[Answer: (Welcome, MemberWelcome)](kind: type[Answer], token: Token, request: str) -> Answer:
     """Send a certificate request to the central node, after checking the node's certificate against the token's
     fingerprint.
     """
@@ -165,7 +163,7 @@ def client_context() -> ssl.SSLContext:
     return context
 
 
-def exchange(
+def exchange[Answer: (Welcome, MemberWelcome)](
     kind: type[Answer], end: tuple[str, int], context: ssl.SSLContext, application: Application, fingerprint: str = ""
 ) -> Answer:
     """Send a certificate request to the invitation server at `end`, and return its reply.

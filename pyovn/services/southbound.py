@@ -45,7 +45,7 @@ def bound_address(target: str) -> str:
     """The IP address of a listener such as `pssl:6642:[::1]`; without one, the server listens at 0.0.0.0."""
     try:
         return str(ip_address(target.split(":", 2)[2].strip("[]")))
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         return "0.0.0.0"
 
 

@@ -149,7 +149,7 @@ def store(handover: Handover, directory: Path) -> None:
 def load(directory: Path) -> Handover | None:
     try:
         return Handover(**json.loads((directory / FILE).read_text()))
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return None
 
 

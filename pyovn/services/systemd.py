@@ -139,7 +139,7 @@ def _options_text(group: str) -> str:
     """The text of a group's options file. A user who cannot read it can still ask for the status."""
     try:
         return Path(options_file(group)).read_text()
-    except (FileNotFoundError, PermissionError):
+    except FileNotFoundError, PermissionError:
         return ""
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from difflib import get_close_matches
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec import UNSET, Struct, UnsetType, ValidationError, convert
 
@@ -127,7 +127,6 @@ class Topology(Struct):
     host_parts: dict[str, HostPart]
 
 
-Part = TypeVar("Part", bound=Struct)
 KEYS = ("name", "hosts", "commands", "cable", "switch", "router", "vm", "group", "balancer", "physical", "host")
 WORDS = {
     "`": "",
@@ -160,7 +159,7 @@ def topology_of(content: Any, lines: KeyLines) -> Topology:
         with at(lines, "host"):
             raise Mistake('"host" needs tables such as [host.node1]; did you mean hosts?')
 
-    def parts(kind: str, form: type[Part]) -> dict[str, Part]:
+    def parts[Part: Struct](kind: str, form: type[Part]) -> dict[str, Part]:
         return _parts(lines, (kind,), content.get(kind, {}), form)
 
     return Topology(
@@ -180,7 +179,7 @@ def topology_of(content: Any, lines: KeyLines) -> Topology:
     )
 
 
-def _parts(lines: KeyLines, path: tuple[str, ...], value: Any, form: type[Part]) -> dict[str, Part]:
+def _parts[Part: Struct](lines: KeyLines, path: tuple[str, ...], value: Any, form: type[Part]) -> dict[str, Part]:
     tables = _typed(lines, path, value, dict[str, dict[str, Any]])
     for name, values in tables.items():
         _check_keys(lines, (*path, name), values, form.__struct_fields__)

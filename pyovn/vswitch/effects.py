@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Mapping
 from types import MappingProxyType
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.packet.offload import Offload
 from pyovn.vswitch.model.port import LinkModes
@@ -170,7 +170,7 @@ class DisconnectClients(NamedTuple):
     bridge: str
 
 
-Effect: TypeAlias = (
+type Effect = (
     Transmit
     | Udp
     | Export

@@ -18,12 +18,11 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from pyovn.runtime.process.descriptors import memfd_create
 from tests.waiting import PATIENCE_S
 
-T = TypeVar("T")
 Going = Callable[[], bool]
 """A function that returns false when a generator or sink should stop."""
 
@@ -60,7 +59,7 @@ def during(seconds: float) -> Going:
     return lambda: time.monotonic() < end
 
 
-class Worker(Generic[T]):
+class Worker[T]:
     """Runs `work(going)` in a child process, which is killed if this process dies. `stop` returns its result."""
 
     def __init__(self, work: Callable[[Going], T]) -> None:

@@ -9,7 +9,6 @@ import shlex
 from io import StringIO
 from itertools import count
 from types import ModuleType
-from typing import TypeVar
 
 from pyovn.cli import icnbctl, icsbctl, nbctl, sbctl
 from pyovn.interconnect.interconnect import Interconnect
@@ -19,8 +18,6 @@ from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table, schema_of, tables_of
 from pyovn.schemas import ic_nb, ic_sb, nb, sb
 from tests.cli.beside import Direct
-
-T = TypeVar("T", bound=Table)
 
 PROGRAMS: dict[str, ModuleType] = {
     "ovn-nbctl": nbctl,
@@ -98,7 +95,7 @@ class Zones:
                 return
         raise AssertionError("the daemons never stop writing")
 
-    def rows(self, name: str, table: type[T]) -> list[T]:
+    def rows[T: Table](self, name: str, table: type[T]) -> list[T]:
         """The rows of a table that a zone sees, in the order of their uuids."""
         zone = self.zones[name]
         places = ((nb, zone.nb), (sb, zone.sb), (ic_nb, self.ic_nb), (ic_sb, self.ic_sb))

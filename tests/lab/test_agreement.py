@@ -10,7 +10,6 @@ from __future__ import annotations
 import os
 from collections import Counter
 from random import Random
-from typing import TypeAlias
 
 import pytest
 
@@ -39,7 +38,7 @@ COMPARED = {
 }  # fmt: skip
 """The fields of an output packet that are compared."""
 
-Fate: TypeAlias = Counter[tuple[str, tuple[int, ...]]]
+type Fate = Counter[tuple[str, tuple[int, ...]]]
 """A packet's outputs: a count for each pair of port and compared fields."""
 
 NEIGHBOR_SOLICITATION = 135

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from itertools import chain
-from typing import Any, TypeVar
+from typing import Any
 from unittest.mock import patch
 
 from pyovn.logical.version import MATCHING_VERSIONS
@@ -38,8 +38,6 @@ Row = dict[str, Any]
 Excuse = Callable[[Row, Row, "Past"], bool]
 
 Excuses = dict[str, tuple[tuple[frozenset[str], Excuse], ...]]
-
-T = TypeVar("T")
 
 
 @dataclass(slots=True)
@@ -72,7 +70,7 @@ class Past:
                 self.losers.add(f"Datapath_Binding:{row.name}")
             self.ports[row.uuid] = ports
 
-    def rows(self, table: type[T]) -> list[T]:
+    def rows[T](self, table: type[T]) -> list[T]:
         """The rows of a table, as they are now."""
         found = (self.db.get(table, ref) for ref in self.db.every(table))
         return [row for row in found if row is not None]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TypeVar
 
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.client.local import Local
@@ -12,8 +11,6 @@ from pyovn.ovsdb.operation import Operation
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
 from tests.northd.differential import dump_of, new_database, put
-
-T = TypeVar("T", bound=Table)
 
 
 class Pair:
@@ -61,10 +58,10 @@ class Pair:
         put(self.nb_database, tables)
         self.northd.tick(now)
 
-    def southbound(self, table: type[T]) -> list[T]:
+    def southbound[T: Table](self, table: type[T]) -> list[T]:
         return list(self.sb.rows(table).values())
 
-    def northbound(self, table: type[T]) -> list[T]:
+    def northbound[T: Table](self, table: type[T]) -> list[T]:
         return list(self.nb.rows(table).values())
 
 

@@ -105,7 +105,7 @@ def is_served(stream):
     try:
         stream.sendall(b'{"id":1,"method":"echo","params":[]}')
         return bool(stream.recv(4096))
-    except (ConnectionError, ssl.SSLError):
+    except ConnectionError, ssl.SSLError:
         return False
 
 

@@ -136,5 +136,5 @@ def command(name: str) -> list[str]:
 def is_gone(pid):
     try:
         return "(zombie)" in Path(f"/proc/{pid}/status").read_text()
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return True

@@ -191,7 +191,7 @@ class Site:
         try:
             threads = Path(f"/proc/{self.daemons[name].pid}/task").iterdir()
             return any((thread / "stat").read_text().rpartition(")")[2].split()[0] == "R" for thread in threads)
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             # A thread has just ended.
             return True
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Collection, Iterator, Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import pyovn
 from pyovn.cli.answers.readable import readable_result, readable_sentences
@@ -48,7 +48,7 @@ from pyovn.ovsdb.row import tables_of
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb, sb
 
-Networks: TypeAlias = tuple[ReadNetwork, ReadNetwork]
+type Networks = tuple[ReadNetwork, ReadNetwork]
 """The networks before and after a change."""
 MAX_WIDTH = 150
 MAX_TRAFFIC_LINES = 10

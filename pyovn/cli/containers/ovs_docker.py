@@ -28,12 +28,10 @@ from pyovn.packet.address_objects import as_address, as_interface
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
-    from typing import TypeVar
 
     from pyovn.cli.client import Writer
     from pyovn.cli.containers.host import Host
 
-    T = TypeVar("T")
 
 NAME = "ovs-docker"
 USAGE = """\
@@ -108,7 +106,7 @@ class Docker:
             self._vsctl(
                 *new_bridge, "add-port", bridge, port, "--", "set", "Interface", port, *_ids(container, interface)
             )
-        except (OSError, CommandError):
+        except OSError, CommandError:
             self._remove(port)
             raise
 
@@ -135,7 +133,7 @@ def _ids(container: str, interface: str | None) -> list[str]:
     return [f"external_ids:{key}={text_of(value)}" for key, value in ids.items() if value is not None]
 
 
-def _option(options: Options, name: str, parse: Callable[[str], T]) -> T | None:
+def _option[T](options: Options, name: str, parse: Callable[[str], T]) -> T | None:
     text = options.last(name, "")
     try:
         return parse(text) if text else None

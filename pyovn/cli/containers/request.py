@@ -25,9 +25,8 @@ from pyovn.packet.address_objects import as_address, as_interface, as_network
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
-    from typing import Any, TypeVar
+    from typing import Any
 
-    T = TypeVar("T")
 
 VERSIONS = ("0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0")
 TIMEOUT_S = 30
@@ -311,7 +310,7 @@ def _text(fields: Mapping[str, Any], key: str, default: str) -> str:
     return text
 
 
-def _field(fields: Mapping[str, Any], key: str, kind: type[T], default: T) -> T:
+def _field[T](fields: Mapping[str, Any], key: str, kind: type[T], default: T) -> T:
     value = fields.get(key)
     if value is None:
         return default
@@ -335,7 +334,7 @@ def _objects(fields: Mapping[str, Any], key: str) -> list[dict[str, Any]]:
     return found
 
 
-def _parsed(parse: Callable[[str], T], value: object) -> T:
+def _parsed[T](parse: Callable[[str], T], value: object) -> T:
     if "%" in str(value):
         raise CniError(INVALID_CONFIG, f"an IPv6 address cannot have a zone index (%): {value!r}")
     try:

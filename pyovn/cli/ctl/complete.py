@@ -169,7 +169,7 @@ def run(program: Program, words: list[str], env: Mapping[str, str], *, out: Writ
         found = candidates(Line(program, given), current, lambda: Database(program, given, env, connect))
     except FileWanted:
         return FILE_WANTED
-    except (CommandError, ServerError, TryAgain, Unreachable):
+    except CommandError, ServerError, TryAgain, Unreachable:
         return 0
     out.write("".join(f"{word}\n" for word in replies(current, found, words[1] if len(words) > 1 else "")))
     return 0

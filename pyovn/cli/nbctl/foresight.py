@@ -102,7 +102,7 @@ def _southbound_rows(db: Rows, mac_prefix: str | None, tables: Collection[str]) 
     try:
         with closing(connect_southbound(db)) as southbound:
             return southbound_rows(southbound, mac_prefix, tables)
-    except (Unreachable, ServerError):
+    except Unreachable, ServerError:
         return []
 
 

@@ -26,17 +26,16 @@ from pyovn.openflow.versions import OF13, VERSION_NAMES
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
-    from typing import Any, TypeVar
+    from typing import Any
 
     from pyovn.cli.ofctl.call import OfctlCall
     from pyovn.cli.ofctl.client import OpenFlowClient
     from pyovn.openflow.message_registry import Message
 
-    Parsed = TypeVar("Parsed")
-    Kind = TypeVar("Kind")
 
-
-def read_lines(call: OfctlCall, name: str, parse: Callable[[str], tuple[Parsed, int]]) -> tuple[list[Parsed], int]:
+def read_lines[Parsed](
+    call: OfctlCall, name: str, parse: Callable[[str], tuple[Parsed, int]]
+) -> tuple[list[Parsed], int]:
     """Parse the lines of a file; also returns the flow formats that can express all of them. A ValueError gives the
     line and column of an error.
     """
@@ -55,7 +54,7 @@ def read_lines(call: OfctlCall, name: str, parse: Callable[[str], tuple[Parsed, 
     return results, formats
 
 
-def first_word(line: str, meanings: Mapping[str, Kind], otherwise: Kind) -> tuple[str, Kind]:
+def first_word[Kind](line: str, meanings: Mapping[str, Kind], otherwise: Kind) -> tuple[str, Kind]:
     """Look up a line's first word in `meanings`. Returns the line with that keyword blanked out, and the keyword's
     meaning.
     """

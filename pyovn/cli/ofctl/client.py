@@ -12,12 +12,10 @@ from pyovn.openflow.wire.layout import ONES32, ONES64
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
-    from typing import Protocol, TypeVar
+    from typing import Protocol
 
     from pyovn.openflow.message_registry import Message
     from pyovn.openflow.messages.flow_stats import FlowStats
-
-    Reply = TypeVar("Reply")
 
     class ByteStream(Protocol):
         """The methods of a socket that the client uses; they may raise OSError."""
@@ -93,7 +91,7 @@ class OpenFlowClient:
         """The bytes of a message with a new transaction id."""
         return encode(message, self.version, next(self._xids), self.prefer)
 
-    def decode(self, data: bytes, kind: type[Reply]) -> Reply:
+    def decode[Reply](self, data: bytes, kind: type[Reply]) -> Reply:
         """Decode a reply that must be of this type. Raises `Refusal` for an error message."""
         try:
             if data[1] == ERROR_TYPE:
@@ -115,7 +113,7 @@ class OpenFlowClient:
             more = data[1] == multipart_request_type(self.version) + 1 and data[11:12] == b"\1"
             yield data
 
-    def ask(self, request: Message, reply: type[Reply]) -> list[Reply]:
+    def ask[Reply](self, request: Message, reply: type[Reply]) -> list[Reply]:
         """Send a request; returns all parts of the reply. Raises `Refusal` for an error."""
         return [self.decode(data, reply) for data in self.replies(request)]
 

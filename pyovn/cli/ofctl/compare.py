@@ -66,7 +66,7 @@ def _flows_of(client: OpenFlowClient, data: bytes) -> list[FlowMod]:
     try:
         if find_form(data)[0].name == "OFPST_FLOW reply":
             return [entry.decoded() for entry in flow_entries(data)]
-    except (OpenFlowError, error):
+    except OpenFlowError, error:
         pass
     return _additions(client.decode(data, FlowStatsReply))
 

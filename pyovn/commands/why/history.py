@@ -120,7 +120,7 @@ def from_log(
     call.databases.close()
     try:
         return _from_log(call, words, typed_rows(vswitch.Interface, local_rows), amend)
-    except (Unclear, Unreachable):
+    except Unclear, Unreachable:
         return ""
 
 

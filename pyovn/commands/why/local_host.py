@@ -86,7 +86,7 @@ def _read_interfaces(call: Call) -> list[dict[str, object]]:
     try:
         database = call.databases.open("Open_vSwitch", remote)
         (interfaces,) = database.fetch("Interface", [[]], INTERFACE_COLUMNS)
-    except (Unreachable, ServerError):
+    except Unreachable, ServerError:
         return []
 
     for interface in interfaces:

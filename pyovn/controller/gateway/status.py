@@ -102,5 +102,5 @@ def parse(frame: bytes) -> Message | None:
         return None
     try:
         return msgspec.msgpack.decode(frame[_HEADER.size : _HEADER.size + length], type=Message)
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeError, RecursionError:
         return None

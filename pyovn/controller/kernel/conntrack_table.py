@@ -25,7 +25,7 @@ _ABSENT_CONNECTION = bytes(36) + bytes((17, 4, 0, 0))
 def _setting(name: str, default: int) -> int:
     try:
         return int((SETTINGS / name).read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return default
 
 

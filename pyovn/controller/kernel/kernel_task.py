@@ -5,18 +5,15 @@ programs add.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from pyovn.controller.controller import Controller
 from pyovn.core.machine import NEVER
 from pyovn.query import Each
 from pyovn.runtime.io.loop import Loop
 
-W = TypeVar("W")
-WantedTable = TypeVar("WantedTable", contravariant=True)
 
-
-class Tables(Protocol[WantedTable]):
+class Tables[WantedTable](Protocol):
     """One kind of kernel table, routes or neighbors, that `KernelTask` keeps in sync."""
 
     def fileno(self) -> int:
@@ -32,7 +29,7 @@ class Tables(Protocol[WantedTable]):
         """Stop monitoring, and leave the kernel's entries unchanged."""
 
 
-class KernelTask(Generic[W]):
+class KernelTask[W]:
     """Synchronizes one kind of kernel table, routes or neighbors.
 
     `make` opens the tables when they are first needed. Other programs' entries are passed to ovn-controller as facts of

@@ -7,14 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 from heapq import heappop, heappush
-from typing import Generic, TypeVar
 
 from msgspec import Struct, field
 
-K = TypeVar("K", bound=Hashable)
 
-
-class Numbers(Struct, Generic[K], eq=False):
+class Numbers[K: Hashable](Struct, eq=False):
     """The assigned numbers, starting at 1, and the released numbers that can be reused."""
 
     of: dict[K, int] = field(default_factory=dict)
@@ -22,7 +19,7 @@ class Numbers(Struct, Generic[K], eq=False):
     free: list[int] = field(default_factory=list)
 
 
-def number_of(numbers: Numbers[K], thing: K) -> int:
+def number_of[K: Hashable](numbers: Numbers[K], thing: K) -> int:
     """The number of a group or meter. If it has none yet, it gets the lowest free number."""
     number = numbers.of.get(thing)
     if number is None:
@@ -32,7 +29,7 @@ def number_of(numbers: Numbers[K], thing: K) -> int:
     return number
 
 
-def release_number(numbers: Numbers[K], number: int) -> None:
+def release_number[K: Hashable](numbers: Numbers[K], number: int) -> None:
     """Release a number that no flow refers to."""
     if number in numbers.things:
         thing = numbers.things.pop(number)

@@ -6,15 +6,12 @@ A new element's timer expires at once. Finding the next expiry takes constant ti
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
-from typing import Generic, TypeVar
 
 from pyovn.core.timer_queue import TimerQueue
 from pyovn.query import Each, Engine
 
-Key = TypeVar("Key", bound=Hashable)
 
-
-class Timers(Generic[Key]):
+class Timers[Key: Hashable]:
     """The timers of a collection's elements; an element that is removed and added again starts anew.
 
     All timers start anew when the result of `schedule_setting` changes, including those that have stopped.

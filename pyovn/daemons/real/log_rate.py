@@ -54,7 +54,7 @@ class LogRate:
             return self._admits_text(module, hash(record.msg), record)
         try:
             text = record.getMessage()
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             # The handler reports arguments that do not fit the format.
             return True
         kind = _UUID.sub("", _CONNECTION_NUMBER.sub("", text))

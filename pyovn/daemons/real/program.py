@@ -154,7 +154,7 @@ class Process(DaemonProcess):
             os.kill(int(self.read_text(f"{self.network.rundir}/{name}.pid")), 0)
         except PermissionError:
             return True
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
         return True
 

@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from posixpath import basename
 from types import ModuleType
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from pyovn import schemas
 from pyovn.cli.options import Option, Options, parse_options
@@ -27,8 +27,6 @@ from pyovn.lab.world import World
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.protocol.reconnect import State
 from pyovn.ovsdb.storage.world import World as StoredWorld
-
-M = TypeVar("M", covariant=True)
 
 
 class Host(Protocol):
@@ -224,7 +222,7 @@ class LabProcess(DaemonProcess):
         self._host.world.announce_sockets()
 
 
-class LabDaemon(Generic[M]):
+class LabDaemon[M]:
     """A daemon of a simulated host, running or not.
 
     `machine` is the state machine that `setup` returned for the most recently started process.

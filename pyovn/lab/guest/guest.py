@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pyovn.lab.guest.connections import answering
 from pyovn.lab.guest.device import Device
@@ -16,8 +16,6 @@ from pyovn.lab.guest.routing import Interface
 from pyovn.lab.guest.tcp import TcpSocket
 from pyovn.lab.guest.udp import Datagram, Socket
 from pyovn.packet import dns
-
-Client = TypeVar("Client", Dhcp4Client, Dhcp6Client)
 
 CONNECT_S = 10.0
 UDP_S = 1.0
@@ -163,7 +161,7 @@ class Guest(Device):
         client = self.stack.leases.v6 = Dhcp6Client(self.stack.mac, self.stack.mac & 0xFFFFFF, self.world.now)
         return client
 
-    def run_dhcp(self, client: Client) -> Client:
+    def run_dhcp[Client: (Dhcp4Client, Dhcp6Client)](self, client: Client) -> Client:
         """Wait until a client has an address or has given up."""
         self.wake()
         self.world.run_until(lambda: client.state in (State.BOUND, State.GIVEN_UP), self.world.now + client.limit_s + 1)

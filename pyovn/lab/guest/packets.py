@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from struct import Struct
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.packet import ethernet, icmp6, ipv4, ipv6, tcp, udp
 from pyovn.packet.checksum import checksum, pseudo_header
 from pyovn.packet.malformed import Malformed
 
-Address: TypeAlias = IPv4Address | IPv6Address
+type Address = IPv4Address | IPv6Address
 
 ICMP = ipv4.ICMP
 ICMP6 = icmp6.PROTOCOL

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from ipaddress import IPv4Interface, IPv4Network, IPv6Address, IPv6Interface, IPv6Network, ip_network
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.core.machine import NEVER
 from pyovn.lab.guest.packets import Address
 from pyovn.packet.address import interface_id
 
-Interface: TypeAlias = IPv4Interface | IPv6Interface
-Network: TypeAlias = IPv4Network | IPv6Network
+type Interface = IPv4Interface | IPv6Interface
+type Network = IPv4Network | IPv6Network
 
 CONNECTED_METRIC = 256
 """The metric of directly connected IPv6 routes."""

@@ -145,7 +145,7 @@ class _Reader:
                     break
                 text += "\n" + re.sub(r"^> ?", "", self.block.lines[end][1])
                 continue
-            except (ValueError, RecursionError):
+            except ValueError, RecursionError:
                 break
             return text, end
         while command.endswith("\\") and at < len(self.block.lines):

@@ -50,7 +50,7 @@ def _in_databases(machine: SavedMachine) -> Iterator[str]:
     for name, text in machine.databases.items():
         try:
             contents = decode(text.encode(), name, members=msgspec.Raw)
-        except (OvsdbError, UnicodeError):
+        except OvsdbError, UnicodeError:
             yield f"the database {name} of {machine.name} is unreadable"
             continue
         if contents.warning or len(contents.records) < SNAPSHOT_RECORDS:

@@ -276,7 +276,7 @@ def decode(data: bytes | bytearray) -> SavedLab:
     data = _as_utf8(data)
     try:
         header = msgspec.json.decode(data, type=_Header)
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeError, RecursionError:
         raise Mistake("this is not a saved lab, or it is cut off") from None
     if header.format != FORMAT:
         raise Mistake("this is not a saved lab")

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from ipaddress import ip_address, ip_interface
-from typing import TypeVar
 from zlib import crc32
 
 from msgspec.structs import replace
@@ -27,8 +26,6 @@ from pyovn.lab.vm import Vm
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.schemas import nb
 
-N = TypeVar("N", bound=Network)
-
 NORTHD = "ovn-northd"
 SWITCH = "ovs-vswitchd"
 
@@ -45,7 +42,7 @@ def seed_for(lab: SavedLab) -> int:
     return seed
 
 
-def start_saved(lab: SavedLab, network: N, progress: Callable[[str], None] = lambda text: None) -> N:
+def start_saved[N: Network](lab: SavedLab, network: N, progress: Callable[[str], None] = lambda text: None) -> N:
     """Fill an empty network, which must have the seed from `seed_for`.
 
     Raises `Mistake` if the description contradicts itself.

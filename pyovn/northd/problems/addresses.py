@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import TypeAlias
 
 from pyovn.catalogue.addresses import SHARED, Owner, rivals, two_owners
 from pyovn.catalogue.entries import address_fix, network_replacement
@@ -17,9 +16,9 @@ from pyovn.query import Engine, index, query
 from pyovn.schemas.nb import NAT, LogicalSwitchPort
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
-_Key: TypeAlias = tuple[tuple[str, int], str]
+type _Key = tuple[tuple[str, int], str]
 """A physical network with its VLAN, and an address."""
-_Claim: TypeAlias = tuple[_Key, tuple[Owner, Fault]]
+type _Claim = tuple[_Key, tuple[Owner, Fault]]
 """An address, its owner, and the row and remedy to report if that owner has a rival."""
 
 

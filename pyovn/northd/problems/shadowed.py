@@ -55,7 +55,7 @@ def _packets(db: Engine, match: str, switch: str) -> list[Box]:
     groups = {name: _ports(db, name, switch) or () for name in uses.port_groups}
     try:
         return boxes_of(annotate(parse(match, Scope(sets, groups))))
-    except (LogicalError, TooComplex):
+    except LogicalError, TooComplex:
         return []
 
 

@@ -14,7 +14,7 @@ from pyovn.openflow.error import NICIRA, ONF, Fault, OpenFlowError
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
-    from typing import Any, TypeVar
+    from typing import Any
 
     from pyovn.openflow.action import Action, Actions
 
@@ -22,10 +22,6 @@ if TYPE_CHECKING:
     """A function that encodes an action for an OpenFlow version, with header and padding."""
     Decoder = Callable[[bytes, int], Action]
     """A function that decodes one action, including its header, for an OpenFlow version."""
-    D = TypeVar("D", bound=Decoder)
-    E = TypeVar("E", bound=Encoder)
-    Key = TypeVar("Key")
-    Found = TypeVar("Found")
 
 ENCODERS: dict[type, Encoder] = {}
 STANDARD: dict[tuple[int, bool], Decoder] = {}
@@ -53,7 +49,7 @@ _not_imported = [
 ]
 
 
-def registered(table: Mapping[Key, Found], key: Key, modules: list[str] = _not_imported) -> Found | None:
+def registered[Key, Found](table: Mapping[Key, Found], key: Key, modules: list[str] = _not_imported) -> Found | None:
     """Look up a key in a registry, importing the modules in order until one has registered the key."""
     found = table.get(key)
     while found is None and modules:
@@ -62,7 +58,7 @@ def registered(table: Mapping[Key, Found], key: Key, modules: list[str] = _not_i
     return found
 
 
-def encodes(*kinds: type) -> Callable[[E], E]:
+def encodes[E: Encoder](*kinds: type) -> Callable[[E], E]:
     """A decorator that registers an encoder for the given action classes."""
 
     def register(encoder: E) -> E:
@@ -72,7 +68,7 @@ def encodes(*kinds: type) -> Callable[[E], E]:
     return register
 
 
-def decodes(number: int, *, of10: bool = False) -> Callable[[D], D]:
+def decodes[D: Decoder](number: int, *, of10: bool = False) -> Callable[[D], D]:
     """Register a decoder for a standard action, of OpenFlow 1.0 or of all later versions."""
 
     def register(decoder: D) -> D:
@@ -82,7 +78,7 @@ def decodes(number: int, *, of10: bool = False) -> Callable[[D], D]:
     return register
 
 
-def decodes_nicira(*subtypes: int) -> Callable[[D], D]:
+def decodes_nicira[D: Decoder](*subtypes: int) -> Callable[[D], D]:
     """Register a decoder for a Nicira action."""
 
     def register(decoder: D) -> D:

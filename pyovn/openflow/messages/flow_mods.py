@@ -170,7 +170,7 @@ def decode_usual_flow_mod(data: bytes) -> FlowMod | None:
     try:
         match, end = decode_match(data, FLOW_MOD_HEAD.size)
         actions = decode_instructions(data[end:], version)
-    except (error, IndexError, RecursionError):
+    except error, IndexError, RecursionError:
         return None
     importance = importance if version >= OF14 else 0
     return FlowMod(

@@ -126,7 +126,7 @@ class FlowPrinter:
             if self._version < OF12 and not form.vendor:
                 raise _Unusual
             return "".join(self._fast_lines(data, start))
-        except (_Unusual, OpenFlowError, error, IndexError, RecursionError):
+        except _Unusual, OpenFlowError, error, IndexError, RecursionError:
             return "".join(self._decoded_lines(form, data, start))
 
     def _decoded_lines(self, form: WireForm, data: bytes, start: int) -> Iterator[str]:

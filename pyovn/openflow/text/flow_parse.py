@@ -209,7 +209,7 @@ def _read_head_quickly(head: str, command: FlowCommand) -> tuple[Match, dict[str
     for word in head.replace(",", " ").split():
         try:
             own_terms, own_settings, own_formats = known[word]
-        except (ValueError, NeedsNames):
+        except ValueError, NeedsNames:
             return None
         terms += own_terms
         formats &= own_formats

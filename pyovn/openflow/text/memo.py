@@ -8,11 +8,10 @@ from __future__ import annotations
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from typing import Any, NoReturn, TypeVar
+    from typing import Any, NoReturn
 
     from pyovn.openflow.ports import Names
 
-    Parsed = TypeVar("Parsed")
 
 MAX_KEPT = 1 << 14
 
@@ -49,7 +48,7 @@ every switch.
 """
 
 
-def cached_parser(parse: Callable[[Any, Names], Parsed]) -> Callable[[Any, Names], Parsed]:
+def cached_parser[Parsed](parse: Callable[[Any, Names], Parsed]) -> Callable[[Any, Names], Parsed]:
     """Cache the results of `parse(text, names)` that do not depend on the names."""
     memo = Memo(lambda text: parse(text, UNKNOWN_NAMES))
 

@@ -6,7 +6,7 @@ Several stores and a server may share a database; `Locks` is shared with the ser
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.data.schema import DatabaseSchema
@@ -15,8 +15,6 @@ from pyovn.ovsdb.engine.lock import Locks
 from pyovn.ovsdb.operation import Condition, Operation
 from pyovn.ovsdb.row import Ref, Table
 from pyovn.ovsdb.store import Pending
-
-T = TypeVar("T", bound=Table)
 
 
 class Local:
@@ -55,10 +53,10 @@ class Local:
     def schema(self) -> DatabaseSchema | None:
         return self.database.schema
 
-    def rows(self, table: type[T]) -> Mapping[Ref[T], T]:
+    def rows[T: Table](self, table: type[T]) -> Mapping[Ref[T], T]:
         return cast("Mapping[Ref[T], T]", self.database.tables[table.__table__].rows)
 
-    def find(self, table: type[T], column: str, value: Any) -> Iterable[T]:
+    def find[T: Table](self, table: type[T], column: str, value: Any) -> Iterable[T]:
         data = self.database.tables[table.__table__]
         return cast("list[T]", [data.rows[uuid] for uuid in data.find(column, value)])
 

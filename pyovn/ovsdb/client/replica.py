@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace as with_fields
 from functools import partial
 from types import ModuleType
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import msgspec
 
@@ -47,7 +47,6 @@ from pyovn.ovsdb.protocol.wire import encodable_operations, outcome_from_json
 from pyovn.ovsdb.row import Ref, Table, tables_of
 from pyovn.ovsdb.store import Pending
 
-T = TypeVar("T", bound=Table)
 Then = Callable[[Reply], None]
 OnRows = Callable[[Mapping[str, Any] | None], None]
 
@@ -184,10 +183,10 @@ class Replica:
     def schema(self) -> DatabaseSchema | None:
         return self._schema
 
-    def rows(self, table: type[T]) -> Mapping[Ref[T], T]:
+    def rows[T: Table](self, table: type[T]) -> Mapping[Ref[T], T]:
         return cast("Mapping[Ref[T], T]", self._monitor_of(table).copy.tables[table.__table__].rows)
 
-    def find(self, table: type[T], column: str, value: Any) -> Iterable[T]:
+    def find[T: Table](self, table: type[T], column: str, value: Any) -> Iterable[T]:
         data = self._monitor_of(table).copy.tables[table.__table__]
         return cast("list[T]", [data.rows[uuid] for uuid in data.find(column, value)])
 

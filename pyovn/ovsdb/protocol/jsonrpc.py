@@ -326,7 +326,7 @@ def _decode_whole_messages(data: bytes) -> list[Any] | None:
         return None
     try:
         values = _decode_lines(data.replace(b"}{", b"}\n{"))
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return None
     return values if {*map(type, values)} == {dict} else None
 

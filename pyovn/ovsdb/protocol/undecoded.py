@@ -64,7 +64,7 @@ def decode_long(frame: bytes) -> Message:
         return decode(frame)
     try:
         message = _decode_long(frame)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return decode(frame)
     if message.id is None:
         is_update = message.method in ("update2", "update3") and message.params is not None and message.result is None

@@ -63,7 +63,7 @@ class DatabaseFile:
         """The size of the file after its last compaction, even if another process did that."""
         self._late: list[bytes] = []
         """The records that were committed during the compaction in progress."""
-        self._compaction: Generator[None, None, None] | None = None
+        self._compaction: Generator[None] | None = None
         self._is_closed = False
         self.must_sync: SyncRule = never
         """Chooses the commits that are synced although they do not ask for it."""
@@ -122,7 +122,7 @@ class DatabaseFile:
         if self._is_closed or self._compaction is not None:
             raise OvsdbError("ovsdb error", f"{self.path}: {'was closed' if self._is_closed else 'is being compacted'}")
 
-    def _compact(self, storage: Storage, comment: str, late: list[bytes]) -> Generator[None, None, None]:
+    def _compact(self, storage: Storage, comment: str, late: list[bytes]) -> Generator[None]:
         pieces = []
         total = Total()
         for piece in snapshot_pieces(self.database, self._world.now_ms(), comment):
@@ -336,7 +336,7 @@ def _new_file(storage: Storage, path: str) -> Iterator[File]:
     file = storage.create(path)
     try:
         yield file
-    except (Exception, GeneratorExit):
+    except Exception, GeneratorExit:
         with contextlib.suppress(OSError):
             file.close()
         with contextlib.suppress(OSError):

@@ -61,7 +61,7 @@ class LabMap:
         """Update the map from the lab's databases. If they do not answer, it keeps their last state, and says so."""
         try:
             self._loop.post(partial(self._view.show, *self._copies()))
-        except (Mistake, Failed):
+        except Mistake, Failed:
             self._loop.post(self._view.lose_track)
 
     def close(self) -> None:

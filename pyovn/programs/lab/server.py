@@ -66,7 +66,7 @@ class PromptClient(Client):
             return
         try:
             request = json.loads(self._received)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             request = None
         self.waiting += json.dumps(self._answer(request)).encode() + b"\n"
 

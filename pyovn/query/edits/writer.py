@@ -13,7 +13,7 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import chain
 from math import ceil
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pyovn.core.machine import NEVER
 from pyovn.ovsdb.client.missing_columns import MissingColumns
@@ -28,9 +28,6 @@ NOT_SENT = "not connected"
 UNREACHABLE = (NOT_SENT, "disconnected")
 """Errors that are not caused by the transaction."""
 
-U = TypeVar("U")
-"""The type of a unit: a change that is written completely or not at all."""
-
 Unit = Sequence[Operation]
 """Operations that must be committed in the same transaction."""
 
@@ -44,7 +41,7 @@ class Key(NamedTuple):
     part: Hashable
 
 
-class Units(NamedTuple, Generic[U]):
+class Units[U](NamedTuple):
     """The functions by which a `Writer` handles its type of *unit*: a change that is written completely or
     not at all.
     """
@@ -65,7 +62,7 @@ class Refusal:
     retry_s: float = RETRY_S
 
 
-class Writer(Generic[U]):
+class Writer[U]:
     """Writes to one database."""
 
     def __init__(self, name: str, store: Store, units: Units[U], log: logging.Logger) -> None:

@@ -136,7 +136,7 @@ class Stream:
         try:
             while self._queue and self._write_some(self._sock):
                 pass
-        except (BlockingIOError, ssl.SSLWantWriteError, ssl.SSLWantReadError):
+        except BlockingIOError, ssl.SSLWantWriteError, ssl.SSLWantReadError:
             pass
         except OSError as error:
             self._fail(error)
@@ -317,7 +317,7 @@ class Stream:
             return
         try:
             size = self._sock.recv_into(self._loop.buffer, self.read_size)
-        except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+        except BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError:
             return
         except OSError as error:
             self._fail(error)
@@ -483,7 +483,7 @@ class Listener:
         for _ in range(ACCEPT_BATCH if self.tls is None else TLS_ACCEPT_BATCH):
             try:
                 sock, address = self._next_connection(self._sock)
-            except (BlockingIOError, ConnectionError):
+            except BlockingIOError, ConnectionError:
                 return
             except OSError as error:
                 self._pause(error)

@@ -14,18 +14,15 @@ from collections.abc import Callable, Coroutine, Generator, Iterable, Sequence
 from functools import partial
 from queue import SimpleQueue
 from types import coroutine
-from typing import Any, ParamSpec, TypeAlias, TypeVar
+from typing import Any
 
 from pyovn.core.failure import LeftOut, log_skipped
 from pyovn.core.machine import NEVER
 from pyovn.runtime.io.loop import Loop
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
-Job: TypeAlias = Coroutine[Any, Any, None]
-_Call: TypeAlias = Callable[[], object]
-_Outcome: TypeAlias = tuple[object, Exception | None]
+type Job = Coroutine[Any, Any, None]
+type _Call = Callable[[], object]
+type _Outcome = tuple[object, Exception | None]
 """The result of a call, or its exception."""
 
 CHORE_PAUSE_S = 0.05
@@ -34,7 +31,7 @@ RETRY_S = 1.0
 """The time after which work that has failed is tried again."""
 
 
-async def in_worker(function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+async def in_worker[**P, T](function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
     """Call a function in the worker's thread. The loop continues until it returns."""
     result: T = await _hand_over(partial(function, *args, **kwargs))
     return result
@@ -45,7 +42,7 @@ def _hand_over(call: _Call) -> Generator[_Call, Any, Any]:
     return (yield call)
 
 
-async def together(parts: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
+async def together[T](parts: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
     """The results of several coroutines that advance in step. Their calls are handed over together, which saves most
     thread switches.
 

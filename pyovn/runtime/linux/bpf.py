@@ -11,11 +11,10 @@ import platform
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from pyovn.runtime.libc import libc
 
-Buffer: TypeAlias = "ctypes.Array[ctypes.c_char]"
+type Buffer = ctypes.Array[ctypes.c_char]
 
 _SYSCALL = {"x86_64": 321, "aarch64": 280, "ppc64le": 361, "s390x": 351, "riscv64": 280}.get(platform.machine())
 _ATTRIBUTES_SIZE = 144

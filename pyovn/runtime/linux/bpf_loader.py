@@ -7,9 +7,9 @@ import os
 import re
 import threading
 from collections.abc import Iterator, Mapping
-from typing import Any, Generic
+from typing import Any
 
-from pyovn.ebpf.language import KEEPS_ORDER, Array, Hash, Key, Map, PerCpu, Value, sizeof
+from pyovn.ebpf.language import KEEPS_ORDER, Array, Hash, Map, PerCpu, Struct, sizeof
 from pyovn.ebpf.linking import Image
 from pyovn.runtime.linux import bpf
 
@@ -31,7 +31,7 @@ def fence() -> None:
             pass
 
 
-class SharedArray(Generic[Value]):
+class SharedArray[Value: Struct]:
     """An eBPF array map, memory-mapped into this process."""
 
     def __init__(self, kernel: bpf.Map, value: type[Value]) -> None:
@@ -51,7 +51,7 @@ class SharedArray(Generic[Value]):
         self.memory[at : at + len(content)] = content
 
 
-class SharedHash(Generic[Key, Value]):
+class SharedHash[Key: Struct, Value: Struct]:
     """An eBPF hash map, with typed keys and values."""
 
     def __init__(self, kernel: bpf.Map, declared: Hash[Key, Value]) -> None:
@@ -120,11 +120,11 @@ class Maps:
             )
         return self._open[name]
 
-    def array(self, declared: Array[Value]) -> SharedArray[Value]:
+    def array[Value: Struct](self, declared: Array[Value]) -> SharedArray[Value]:
         """Map a declared array into this process."""
         return SharedArray(self._kernel_map(declared), declared.value)
 
-    def hash(self, declared: Hash[Key, Value]) -> SharedHash[Key, Value]:
+    def hash[Key: Struct, Value: Struct](self, declared: Hash[Key, Value]) -> SharedHash[Key, Value]:
         """Open a declared hash table."""
         return SharedHash(self._kernel_map(declared), declared)
 

@@ -13,7 +13,6 @@ import socket
 import struct
 from collections.abc import Generator, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from typing import TypeAlias
 
 from pyovn.runtime.linux.netlink import (
     DUMP,
@@ -42,7 +41,7 @@ buffer.
 """
 PATIENCE_S = 0.002
 
-Request: TypeAlias = tuple[int, int, bytes]
+type Request = tuple[int, int, bytes]
 """A generic netlink request: (family number, flags, body)."""
 
 

@@ -106,5 +106,5 @@ class Routes:
             metrics = dict(attributes(attrs.get(_METRICS, b"")))
             (mtu,) = _NUMBER.unpack(metrics[_ROUTE_MTU]) if _ROUTE_MTU in metrics else (widest,)
             return Route(device, min(mtu, widest), local or attrs.get(_PREFERRED_SOURCE, b""), mtu < widest)
-        except (OSError, ValueError, struct.error):
+        except OSError, ValueError, struct.error:
             return None

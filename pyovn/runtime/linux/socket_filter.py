@@ -6,7 +6,6 @@ import ctypes
 import socket
 import struct
 from collections.abc import Sequence
-from typing import TypeAlias
 
 FILTER, REUSEPORT_SELECTOR = 26, 51
 """The socket options SO_ATTACH_FILTER and SO_ATTACH_REUSEPORT_CBPF."""
@@ -23,7 +22,7 @@ IF_EQUAL = 0x15
 RETURN = 0x06
 RETURN_RESULT = 0x16
 
-Program: TypeAlias = Sequence[tuple[int, int, int, int]]
+type Program = Sequence[tuple[int, int, int, int]]
 """A classic BPF program: instructions as (opcode, jump if true, jump if false, constant)."""
 
 

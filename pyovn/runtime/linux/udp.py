@@ -13,7 +13,7 @@ import struct
 from contextlib import suppress
 from functools import lru_cache
 from ipaddress import ip_address
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.core.caches import clearable_cache
 from pyovn.runtime.linux.netdev import socket_drops
@@ -54,7 +54,7 @@ _NO_CHECK6_RX = 102
 _SEGMENT = 103
 _GRO = 104
 
-Ancillary: TypeAlias = tuple[tuple[int, int, bytes], ...]
+type Ancillary = tuple[tuple[int, int, bytes], ...]
 """Control messages: level, type, data."""
 
 

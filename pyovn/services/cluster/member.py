@@ -59,9 +59,9 @@ def read_member(folders: Folders) -> Member | None:
         if version != VERSION:
             raise ServiceError(f"{file} has format {version}, which is that of a later release")
         return Member(**fields | {"others": tuple(fields["others"])})
-    except (FileNotFoundError, NotADirectoryError, PermissionError):
+    except FileNotFoundError, NotADirectoryError, PermissionError:
         return None
-    except (ValueError, TypeError, KeyError, AttributeError):
+    except ValueError, TypeError, KeyError, AttributeError:
         raise ServiceError(f"{file} is damaged; delete it, and replace this member") from None
 
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.core.management import Structured
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.switch import Switch
 
-Answer: TypeAlias = Callable[[Switch, list[str], float], str | Iterator[str]]
+type Answer = Callable[[Switch, list[str], float], str | Iterator[str]]
 """Takes the switch, the arguments and the time; returns the output or raises `CommandRefused`. A long command returns
 its output in parts, which may be empty. Each part is a step in the sense of `core/budget.py`.
 """

@@ -6,7 +6,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TypeAlias, TypeVar
 
 from pyovn.core.machine import NEVER
 from pyovn.openflow import ports as of
@@ -20,9 +19,7 @@ from pyovn.vswitch.model.port_numbers import PortNumbers
 from pyovn.vswitch.sessions.session import Agent
 from pyovn.vswitch.spanning_tree.tree import SpanningTree
 
-V = TypeVar("V")
-
-ConfigSteps: TypeAlias = Iterator[bool | None]
+type ConfigSteps = Iterator[bool | None]
 """The steps of a reconfiguration. A step that yields True is the last one in its event loop iteration."""
 
 
@@ -231,7 +228,7 @@ def is_in_tree(state: BridgeState, entry: PortState) -> bool:
     return (PortConfig.rstp_enable if protocol == "RSTP" else PortConfig.stp_enable)(wanted.owner.other_config)
 
 
-def _put(index: dict[str, V], name: str, value: V | None) -> None:
+def _put[V](index: dict[str, V], name: str, value: V | None) -> None:
     if value:
         index[name] = value
     else:

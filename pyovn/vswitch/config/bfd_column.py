@@ -43,12 +43,12 @@ def read_config(bfd_column: Mapping[str, str]) -> Config | None:
 def _mac(column: Mapping[str, str], key: str, default: int) -> int:
     try:
         return mac_from_text(column[key]) or default
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return default
 
 
 def _ip(column: Mapping[str, str], key: str, default: int) -> int:
     try:
         return int(IPv4Address(column[key]))
-    except (KeyError, AddressValueError):
+    except KeyError, AddressValueError:
         return default

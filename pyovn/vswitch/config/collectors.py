@@ -27,7 +27,7 @@ def target_of(text: str, default_port: int = IPFIX_PORT) -> tuple[str, int] | No
     try:
         remote = parse_remote(f"tcp:{text}", default_port=default_port)
         return (str(ip_address(remote.host)), remote.port) if remote.port else None
-    except (RemoteError, ValueError):
+    except RemoteError, ValueError:
         return None
 
 

@@ -17,7 +17,7 @@ from bisect import bisect
 from collections import Counter
 from dataclasses import dataclass, field
 from struct import Struct
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.core.machine import NEVER
 from pyovn.packet import slot
@@ -41,7 +41,7 @@ KINDS = ("accepted", "completed", "expired", "too small", "overlapped", "purged"
 _read_ipv4 = Struct(">B3xHH").unpack_from
 _read_ipv6 = Struct(">2xHI").unpack_from
 
-Datagram: TypeAlias = tuple[int, ...]
+type Datagram = tuple[int, ...]
 """The key of a fragmented datagram: zone, identification, source, destination, and for IPv4 the protocol."""
 
 

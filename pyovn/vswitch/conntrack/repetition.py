@@ -9,7 +9,7 @@ destination ports must differ, or one tuple could be the reverse of another.
 from __future__ import annotations
 
 from functools import cache
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, add, new_entry, new_twin
 from pyovn.vswitch.conntrack.key import make_key
@@ -20,7 +20,7 @@ from pyovn.vswitch.datapath.actions import Nat
 from pyovn.vswitch.datapath.ebpf.program import stages
 from pyovn.vswitch.datapath.ebpf.program.connections import CLIENT_WEIGHT, SHARE
 
-Hosts: TypeAlias = tuple[int, ...]
+type Hosts = tuple[int, ...]
 """A `Key` without its ports."""
 
 

@@ -8,7 +8,6 @@ or ports in between, these fields describe another connection or direction, and 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from pyovn.core.coverage import counter
 from pyovn.packet import slot
@@ -29,7 +28,7 @@ INVALID_FLAGS = counter("conntrack_invalid_tcp_flags")
 BAD_CHECKSUM = counter("conntrack_bad_checksum", "conntrack_l4csum_err")
 """Counts packets with a bad L4 checksum or a wrong UDP length."""
 
-Visit: TypeAlias = tuple[CtEntry, bool, int]
+type Visit = tuple[CtEntry, bool, int]
 """A connection that a packet matched, whether the packet was a reply, and the connection's `version` at that time."""
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from struct import Struct
-from typing import TypeAlias
 
 from pyovn.ebpf.language import as_dataclass
 from pyovn.packet.checksum import ones_sum
@@ -23,7 +22,7 @@ from pyovn.vswitch.datapath.ebpf.program.tcp import (
     WITH_TIMESTAMPS,
 )
 
-Segment: TypeAlias = key.Segment
+Segment = key.Segment
 new_segment = as_dataclass(Segment)
 NO_SEGMENT = new_segment()
 """The placeholder segment for packets that are not TCP."""

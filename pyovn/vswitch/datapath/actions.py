@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
@@ -275,8 +275,8 @@ class Sample(NamedTuple):
     userdata: int = 0
 
 
-Userspace: TypeAlias = Controller | SlowPath | Sample | Snoop
-DpAction: TypeAlias = (
+Userspace = Controller | SlowPath | Sample | Snoop
+type DpAction = (
     SetFields | Output | TunnelOutput | Clone | Ct | CtClear | CheckPktLen | Reshape | Recirc | Meter | Userspace
 )
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, Final, NamedTuple, TypeAlias, final
+from typing import Any, Final, NamedTuple, final
 
 from pyovn.core.coverage import Counter
 from pyovn.openflow.message import FlowMod
@@ -61,7 +61,7 @@ class ShortenTimeouts(NamedTuple):
     hard_timeout: int
 
 
-Learning: TypeAlias = LearnRule | LearnAddress | LearnGroups | ShortenTimeouts
+type Learning = LearnRule | LearnAddress | LearnGroups | ShortenTimeouts
 """A side effect of a megaflow's packets. The datapath does not apply it, so ovs-vswitchd repeats it whenever the
 megaflow has counted packets.
 """

@@ -7,16 +7,15 @@ tables. Each recirculation point has its own cache, because the pipeline's state
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Generic, TypeAlias, TypeVar
+from typing import Any
 
 from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.model.bits import Terms, extractor
 
-Result = TypeVar("Result")
-Extract: TypeAlias = Callable[[PacketFields], Any]
+type Extract = Callable[[PacketFields], Any]
 
 
-class MegaflowTable(Generic[Result]):
+class MegaflowTable[Result]:
     """The megaflows with the same masks."""
 
     def __init__(self, mask: Terms) -> None:
@@ -25,7 +24,7 @@ class MegaflowTable(Generic[Result]):
         self.megaflows: dict[Any, Result] = {}
 
 
-class Cache(Generic[Result]):
+class Cache[Result]:
     """The megaflows of one recirculation point, grouped by masks."""
 
     def __init__(self) -> None:
@@ -33,7 +32,7 @@ class Cache(Generic[Result]):
         self.count = 0
 
 
-def find(cache: Cache[Result], flow: PacketFields) -> Result | None:
+def find[Result](cache: Cache[Result], flow: PacketFields) -> Result | None:
     """The megaflow for a packet, if there is one."""
     for group in cache.groups.values():
         megaflow = group.megaflows.get(group.extract(flow))
@@ -42,7 +41,7 @@ def find(cache: Cache[Result], flow: PacketFields) -> Result | None:
     return None
 
 
-def keep(cache: Cache[Result], flow: PacketFields, terms: Terms, megaflow: Result) -> Terms:
+def keep[Result](cache: Cache[Result], flow: PacketFields, terms: Terms, megaflow: Result) -> Terms:
     """Store the result for `flow`, which depends on the bits in `terms`.
 
     Returns a shared copy of `terms`, to save memory.
@@ -56,7 +55,7 @@ def keep(cache: Cache[Result], flow: PacketFields, terms: Terms, megaflow: Resul
     return group.mask
 
 
-def drop(cache: Cache[Result], flow: PacketFields, terms: Terms) -> None:
+def drop[Result](cache: Cache[Result], flow: PacketFields, terms: Terms) -> None:
     """Remove the result that `keep` has stored."""
     group = cache.groups[terms]
     del group.megaflows[group.extract(flow)]

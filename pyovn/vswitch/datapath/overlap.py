@@ -14,7 +14,7 @@ one check never takes much longer than a translation, and flows that no megaflow
 
 from __future__ import annotations
 
-from typing import Final, TypeAlias, final
+from typing import Final, final
 
 from pyovn.packet import slot
 from pyovn.vswitch.datapath.megaflow import RECORDED_SLOTS, UNKNOWN, Megaflow
@@ -23,9 +23,9 @@ from pyovn.vswitch.model.changes import MAX_MATCHES, ChangedFlows, FlowChanges
 from pyovn.vswitch.model.classifier import Partition
 from pyovn.vswitch.model.rule import Rule
 
-_Term: TypeAlias = tuple[int, int, int]
-_Terms: TypeAlias = tuple[_Term, ...]
-_Index: TypeAlias = "_Terms | dict[tuple[int, int], _Branch]"
+type _Term = tuple[int, int, int]
+type _Terms = tuple[_Term, ...]
+type _Index = _Terms | dict[tuple[int, int], _Branch]
 """One changed match, or several by the field and mask of their most selective term.
 
 Matches that share this term, such as the learned addresses of one port, are indexed again by their next term.

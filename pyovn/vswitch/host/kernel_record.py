@@ -53,7 +53,7 @@ class KernelRecord:
         if self._content is None:
             try:
                 self._content = msgspec.json.decode(self._file.read_bytes(), type=_Content)
-            except (OSError, msgspec.DecodeError):
+            except OSError, msgspec.DecodeError:
                 self._content = _Content()
         return self._content
 

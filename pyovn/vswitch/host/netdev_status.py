@@ -228,6 +228,6 @@ def _ethtool(name: str, command: int, size: int) -> bytes:
     try:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
             fcntl.ioctl(sock.fileno(), _SIOCETHTOOL, struct.pack("16sP16x", name_field(name), memory.buffer_info()[0]))
-    except (OSError, NetdevError):
+    except OSError, NetdevError:
         return b""
     return memory.tobytes()

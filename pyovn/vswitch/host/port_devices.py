@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 from pyovn.core.coverage import counter
 from pyovn.core.failure import LeftOut, log_skipped
@@ -50,7 +50,7 @@ AT_ONCE = 32
 iteration.
 """
 
-Request: TypeAlias = OpenDevice | SetDevice | ShapeDevice | CloseDevice
+type Request = OpenDevice | SetDevice | ShapeDevice | CloseDevice
 
 
 @dataclass(slots=True, eq=False)
@@ -335,7 +335,7 @@ class PortDevices:
         ]
         for at in range(0, len(names), AT_ONCE):
             await self._check(names[at : at + AT_ONCE])
-        if not failed or messages is None or not self._refusals.keys().isdisjoint(keys.difference(failed)):
+        if not failed or messages is None or any(key in self._refusals for key in keys.difference(failed)):
             self._retry_ports(None if messages is None else keys)
 
     async def _check(self, names: Sequence[str]) -> None:

@@ -20,7 +20,7 @@ from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from operator import attrgetter
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 
 from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
@@ -69,7 +69,7 @@ empty.
 URGENT = -1
 """The pseudo port number of the queue for BFD, LACP and the spanning trees."""
 
-Serve: TypeAlias = Callable[[Any, float], None]
+type Serve = Callable[[Any, float], None]
 """A callback that takes a packet and the time, and is called instead of `Switch.receive`."""
 
 

@@ -161,7 +161,7 @@ def _speed(name: str) -> int:
     try:
         with open(f"/sys/class/net/{name}/speed", encoding="ascii") as file:
             return max(int(file.read()), 0) * 1_000_000 or DEFAULT_RATE
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return DEFAULT_RATE
 
 

@@ -9,7 +9,6 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from hashlib import sha256
-from typing import TypeAlias
 
 from pyovn.vswitch.ipsec.tunnels import UDP_PORTS, Credentials, Pem, Tunnel
 
@@ -18,7 +17,7 @@ PREFIX = "ovs-ipsec-"
 IKE_PROPOSAL = "aes256gcm16-prfsha256-modp2048"
 ESP_PROPOSAL = "aes256gcm16-modp2048"
 
-Section: TypeAlias = "dict[str, str | Section]"
+type Section = dict[str, str | Section]
 
 _MARK = re.compile(r"(0x[0-9a-f]{1,8}|\d{1,9})(/(0x[0-9a-f]{1,8}|\d{1,9}))?", re.ASCII | re.IGNORECASE)
 

@@ -10,15 +10,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from functools import lru_cache
 from itertools import accumulate, compress
-from typing import Final, TypeAlias
+from typing import Final
 
 from pyovn.openflow.fields import ALL_FIELDS
 from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
 
-Masks: TypeAlias = list[int]
+type Masks = list[int]
 """A mask for each slot of a `PacketFields`."""
-Terms: TypeAlias = tuple[tuple[int, int], ...]
+type Terms = tuple[tuple[int, int], ...]
 """A set of a packet's bits, as (index in `PacketFields`, mask) pairs."""
 
 PIPELINE_END: Final = slot.TUN_ID

@@ -11,7 +11,7 @@ import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 from zlib import crc32
 
 from pyovn.core.machine import NEVER
@@ -119,7 +119,7 @@ class Bonds:
     """The next deadline of any bond."""
 
 
-Changed: TypeAlias = Callable[[Bond], None]
+type Changed = Callable[[Bond], None]
 
 
 def configure(

@@ -13,7 +13,7 @@ Recording a change visits no megaflow. The change gets a version, and concerns o
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator
-from typing import Any, Final, Generic, TypeAlias, TypeVar, final
+from typing import Any, Final, final
 
 from pyovn.core.budget import Steps
 from pyovn.core.coverage import Counter, counter
@@ -30,10 +30,7 @@ STP_CHANGED = counter("rev_stp")
 RSTP_CHANGED = counter("rev_rstp")
 """Counters for the causes of revalidator sweeps."""
 
-Dependent = TypeVar("Dependent")
-"""The type of megaflows, which belongs to a higher layer."""
-
-Dependency: TypeAlias = Hashable
+type Dependency = Hashable
 """The key of an object that can change, such as a group or a port."""
 
 EVERYTHING: Final = ("", "everything")
@@ -48,7 +45,7 @@ FEW_FLOWS: Final = 100
 
 
 @final
-class Route(Generic[Dependent]):
+class Route[Dependent]:
     """A sequence of table partitions, and the megaflows whose translation searched exactly this sequence."""
 
     def __init__(self, partitions: tuple[Partition, ...]) -> None:
@@ -57,7 +54,7 @@ class Route(Generic[Dependent]):
 
 
 @final
-class Routes(Generic[Dependent]):
+class Routes[Dependent]:
     """The routes through one table and `metadata` value, each as often as it passes there.
 
     A new route joins dozens of these, and a list makes that much cheaper than a set would. So a route that has lost its
@@ -127,8 +124,11 @@ class FlowChanges:
                     yield
 
 
-class Changes(Generic[Dependent]):
-    """All megaflows with their dependencies. Dictionaries are used as ordered sets."""
+class Changes[Dependent]:
+    """All megaflows with their dependencies. Dictionaries are used as ordered sets.
+
+    `Dependent` is the type of megaflows, which belongs to a higher layer.
+    """
 
     def __init__(self) -> None:
         self.every: dict[Dependent, None] = {}
@@ -154,7 +154,7 @@ class Changes(Generic[Dependent]):
         """The counters to increment when the next sweep starts, one for each cause."""
 
 
-def invalidate(
+def invalidate[Dependent](
     changes: Changes[Dependent], dependency: Dependency, cause: Counter = RECONFIGURED, *, removes: bool = False
 ) -> None:
     """Record a change of one dependency. With `removes`, its megaflows are deleted instead of translated again."""
@@ -168,12 +168,12 @@ def invalidate(
         changes.invalidated[dependency] = changes.version
 
 
-def invalidate_all(changes: Changes[Dependent], *, removes: bool = False) -> None:
+def invalidate_all[Dependent](changes: Changes[Dependent], *, removes: bool = False) -> None:
     """Record a change that any megaflow may depend on. With `removes`, all are deleted instead of translated again."""
     invalidate(changes, EVERYTHING, removes=removes)
 
 
-def _dependents_of(changes: Changes[Dependent], dependency: Dependency) -> dict[Dependent, None] | None:
+def _dependents_of[Dependent](changes: Changes[Dependent], dependency: Dependency) -> dict[Dependent, None] | None:
     return changes.every if dependency == EVERYTHING else changes.dependents.get(dependency)
 
 
@@ -190,7 +190,7 @@ def has_changed(changed: dict[Dependency, int], dependencies: tuple[Dependency, 
     return changed.get(EVERYTHING, 0) > since
 
 
-def flows_changed(changes: Changes[Dependent], new: FlowChanges) -> None:
+def flows_changed[Dependent](changes: Changes[Dependent], new: FlowChanges) -> None:
     """Record flows that have just become visible or invisible. This may take the matches out of `new`."""
     if not _is_searched(changes, new):
         return
@@ -211,7 +211,7 @@ def flows_changed(changes: Changes[Dependent], new: FlowChanges) -> None:
     changes.causes.add(FLOWS_CHANGED)
 
 
-def _is_searched(changes: Changes[Dependent], flows: FlowChanges) -> bool:
+def _is_searched[Dependent](changes: Changes[Dependent], flows: FlowChanges) -> bool:
     """Whether any megaflow's translation has searched where one of these flows is."""
     for table, by_metadata in flows.matches.items():
         routes = changes.routes_by_table.get(table)
@@ -225,7 +225,9 @@ def _is_searched(changes: Changes[Dependent], flows: FlowChanges) -> bool:
     return False
 
 
-def dependents_of_keys(changes: Changes[Dependent], changed: dict[Dependency, int]) -> Iterator[Dependent | None]:
+def dependents_of_keys[Dependent](
+    changes: Changes[Dependent], changed: dict[Dependency, int]
+) -> Iterator[Dependent | None]:
     """The megaflows of the dependencies in `changed`, which is `Changes.invalidated` or `Changes.obsolete`.
 
     The caller must deal with each, and may pause after each item. A dependency leaves `changed` after its last
@@ -240,7 +242,7 @@ def dependents_of_keys(changes: Changes[Dependent], changed: dict[Dependency, in
         yield None
 
 
-def dependents_of_flows(changes: Changes[Dependent], flows: FlowChanges) -> Iterator[Dependent | None]:
+def dependents_of_flows[Dependent](changes: Changes[Dependent], flows: FlowChanges) -> Iterator[Dependent | None]:
     """The megaflows whose lookups could find these changed flows. The caller may pause after each item.
 
     Routes through a table's common partition count too, because a value of `metadata` may have had no partition at the
@@ -258,7 +260,9 @@ def dependents_of_flows(changes: Changes[Dependent], flows: FlowChanges) -> Iter
             yield from _dependents_of_routes([] if through is None else through.listed.copy(), visited)
 
 
-def _dependents_of_routes(routes: list[Route[Dependent]], visited: set[Route[Dependent]]) -> Iterator[Dependent | None]:
+def _dependents_of_routes[Dependent](
+    routes: list[Route[Dependent]], visited: set[Route[Dependent]]
+) -> Iterator[Dependent | None]:
     for route in routes:
         if route in visited:
             yield None
@@ -268,7 +272,7 @@ def _dependents_of_routes(routes: list[Route[Dependent]], visited: set[Route[Dep
     yield None
 
 
-def register(
+def register[Dependent](
     changes: Changes[Dependent],
     megaflow: Dependent,
     dependencies: Iterable[Dependency],
@@ -293,7 +297,7 @@ def register(
     return route
 
 
-def _routes_through(changes: Changes[Dependent], partition: Partition) -> Routes[Dependent]:
+def _routes_through[Dependent](changes: Changes[Dependent], partition: Partition) -> Routes[Dependent]:
     """A partition's entry of `Changes.routes_by_table`, which is created if necessary."""
     through: Routes[Dependent] | None = partition.routes
     if through is not None and through.in_use:
@@ -314,7 +318,7 @@ def _dict_at(index: dict[Any, Any], key: object) -> dict[Any, Any]:
     return inner
 
 
-def unregister(
+def unregister[Dependent](
     changes: Changes[Dependent],
     megaflow: Dependent,
     dependencies: Iterable[Dependency],
@@ -336,7 +340,7 @@ def unregister(
         _leave(changes, partition)
 
 
-def _leave(changes: Changes[Dependent], partition: Partition) -> None:
+def _leave[Dependent](changes: Changes[Dependent], partition: Partition) -> None:
     """Note that a route through a partition is no longer in use."""
     through = _routes_through(changes, partition)
     through.in_use -= 1

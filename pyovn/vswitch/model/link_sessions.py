@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 from zlib import crc32
 
 from pyovn.core.machine import NEVER
@@ -27,7 +27,7 @@ SLACK_SHARE = 0.05
 _LACP_ADDRESS = lacp.ADDRESS.to_bytes(6)
 _LACP_TYPE = lacp.TYPE.to_bytes(2)
 
-BondKey: TypeAlias = tuple[str, str]
+type BondKey = tuple[str, str]
 """The names of a bridge and of a `Port` row."""
 
 
@@ -82,7 +82,7 @@ class Received(NamedTuple):
     frame: bytes
 
 
-Message: TypeAlias = SetBfd | EndBfd | SetLacp | EndLacp | Hold | Counted | Received
+type Message = SetBfd | EndBfd | SetLacp | EndLacp | Hold | Counted | Received
 
 
 class Transition(NamedTuple):
@@ -101,7 +101,7 @@ class BondSession:
     aggregator: Aggregator
 
 
-State: TypeAlias = InterfaceSession | BondSession
+type State = InterfaceSession | BondSession
 
 
 @dataclass(slots=True, eq=False)

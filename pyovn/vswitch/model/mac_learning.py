@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TypeAlias, final
+from typing import final
 
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
@@ -27,7 +27,7 @@ EVICTED = counter("mac_learning_evicted")
 MOVED = counter("mac_learning_moved")
 NOT_MOVED = counter("mac_learning_static_none_move")
 
-Key: TypeAlias = tuple[int, int]
+type Key = tuple[int, int]
 """A VLAN id and a MAC address."""
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any, NamedTuple, TypeAlias, final
+from typing import Any, NamedTuple, final
 
 from pyovn.core.machine import NEVER
 from pyovn.openflow import ports
@@ -45,7 +45,7 @@ class LearnedFlows(NamedTuple):
     cookie: int
 
 
-Use: TypeAlias = Group | Meter | LearnedFlows
+type Use = Group | Meter | LearnedFlows
 """An object that a flow's actions refer to."""
 
 

@@ -5,7 +5,7 @@ routers.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
@@ -18,7 +18,7 @@ ROUTERS = 0
 LEARNED = counter("mcast_snooping_learned")
 EXPIRED = counter("mcast_snooping_expired")
 
-Group: TypeAlias = tuple[int, int]
+type Group = tuple[int, int]
 """A VLAN id, and an IPv4 or IPv6 address."""
 
 

@@ -14,7 +14,7 @@ from bisect import insort
 from collections.abc import Callable, Container, Sequence
 from functools import lru_cache
 from operator import itemgetter
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias, final
+from typing import TYPE_CHECKING, NamedTuple, final
 
 from pyovn.core.compiled import IS_COMPILED
 from pyovn.packet import slot
@@ -26,8 +26,8 @@ from pyovn.vswitch.model.rule import Rule
 if TYPE_CHECKING:
     from pyovn.vswitch.words.index import WordIndex
 
-Key: TypeAlias = tuple[int, ...]
-Shape: TypeAlias = tuple[Key, Key]
+type Key = tuple[int, ...]
+type Shape = tuple[Key, Key]
 """The field indexes of a match, and their masks."""
 
 _LAYER2 = range(slot.CT_STATE, slot.NW_SRC)

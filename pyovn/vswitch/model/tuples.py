@@ -4,11 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import TypeVar
-
-Named = TypeVar("Named", bound=tuple[object, ...])
 
 
-def maker(kind: type[Named]) -> Callable[[tuple[object, ...]], Named]:
+def maker[Named: tuple[object, ...]](kind: type[Named]) -> Callable[[tuple[object, ...]], Named]:
     """A fast constructor for a named tuple. It takes one tuple with all field values, and does not check its length."""
     return partial(tuple.__new__, kind)

@@ -9,15 +9,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.packet import arp, ethernet, icmp6, ipv4, ipv6, udp
 from pyovn.packet.ethernet import BROADCAST, TYPE_ARP, TYPE_IPV4, TYPE_IPV6, Ethernet
 from pyovn.packet.malformed import Malformed
 from pyovn.vswitch.effects import Datagram, Udp
 
-Address: TypeAlias = IPv4Address | IPv6Address
-Network: TypeAlias = IPv4Network | IPv6Network
+type Address = IPv4Address | IPv6Address
+type Network = IPv4Network | IPv6Network
 
 AGING_S = 900
 GRE = 47

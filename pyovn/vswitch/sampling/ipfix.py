@@ -5,7 +5,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.core.machine import NEVER
 from pyovn.packet import slot
@@ -25,7 +25,7 @@ MAX_DOMAINS = 1 << 16
 it, all sequence numbers restart.
 """
 
-Element: TypeAlias = tuple[int, int]
+type Element = tuple[int, int]
 """An information element's number and length."""
 _COUNTERS = (158, 4), (159, 4), (2, 8), (352, 8), (136, 1)
 """flowStartDeltaMicroseconds, flowEndDeltaMicroseconds, packetDeltaCount, layer2OctetDeltaCount, flowEndReason."""

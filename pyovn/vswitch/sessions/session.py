@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Callable, Hashable
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from pyovn.core.budget import Steps
 from pyovn.core.fair_queue import FairQueue
@@ -251,5 +251,5 @@ class Call(NamedTuple):
             raise OpenFlowError(Fault.OFPBRC_IS_SECONDARY, "a secondary controller may not change the switch")
 
 
-Handlers: TypeAlias = dict[type[object], Callable[[Call, Any], Message | Steps | None]]
+type Handlers = dict[type[object], Callable[[Call, Any], Message | Steps | None]]
 """The handler for each request class. It returns the reply, None, or a generator that does the work and replies."""

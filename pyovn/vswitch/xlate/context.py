@@ -10,7 +10,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Callable
 from enum import Enum
-from typing import Final, NamedTuple, TypeAlias, final
+from typing import Final, NamedTuple, final
 
 from pyovn.openflow import ports
 from pyovn.openflow.action import Action, Actions
@@ -149,7 +149,7 @@ class Branch(NamedTuple):
     is_bridge: bool = False
 
 
-TraceEvent: TypeAlias = Hit | Did | Remark | Branch
+type TraceEvent = Hit | Did | Remark | Branch
 
 
 @final

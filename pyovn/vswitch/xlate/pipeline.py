@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from pyovn.openflow import ports
 from pyovn.openflow.action import Action, Output
@@ -33,7 +33,7 @@ from pyovn.vswitch.xlate.context import (
 )
 from pyovn.vswitch.xlate.tags import needs_headers
 
-Perform: TypeAlias = Callable[[Xlate, Any, ActionFrame], None]
+type Perform = Callable[[Xlate, Any, ActionFrame], None]
 
 PERFORM: Final[dict[type[object], Perform]] = {}
 """The function for each class of actions; filled by `actions`."""

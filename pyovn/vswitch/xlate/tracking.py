@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ipaddress import ip_address
-from typing import Final, TypeAlias, final
+from typing import Final, final
 
 from pyovn.core.caches import clearable_cache
 from pyovn.openflow import action as act
@@ -46,7 +46,7 @@ _HELPERS = {21: "ftp", 69: "tftp"}
 _FAMILIES = {ETH_IPV4: 4, ETH_IPV6: 6}
 _CLEAR: Final = CtClear()
 
-_Masked: TypeAlias = tuple[int, int]
+type _Masked = tuple[int, int]
 """A value and its mask."""
 
 

@@ -66,7 +66,7 @@ class Api:
     def is_ready(self):
         try:
             return self._call("GET", "readyz") == b"ok"
-        except (OSError, ApiError):
+        except OSError, ApiError:
             return False
 
     def create(self, kind, name, labels=None, annotations=None, **fields):

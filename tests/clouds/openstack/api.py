@@ -37,7 +37,7 @@ class Api:
     def answers(self):
         try:
             return self.call("GET", "networks") is not None
-        except (OSError, ApiError):
+        except OSError, ApiError:
             return False
 
     def create(self, collection, **fields):

@@ -256,7 +256,7 @@ class Host(Switch):
             try:
                 with open(f"{tasks}/{task}/stat", "rb", buffering=0) as file:
                     states.add(chr(file.read().rpartition(b") ")[2][0]))
-            except (FileNotFoundError, ProcessLookupError):
+            except FileNotFoundError, ProcessLookupError:
                 continue
         return states
 

@@ -17,7 +17,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fate, Fault, Strength
 from pyovn.catalogue.kinds import Kind
@@ -80,8 +80,6 @@ from pyovn.diagnostics.model.outside.zones import gaps
 from pyovn.logical.uses import match_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import vswitch
-
-_Item = TypeVar("_Item")
 
 MAX_ADDRESSES = 8
 _HOW_OFTEN = {True: "", False: ", but only sometimes", None: ", at least sometimes"}
@@ -489,5 +487,5 @@ def _answer_with_path(question: Question) -> Answer:
     )
 
 
-def _distinct(items: Iterable[_Item]) -> tuple[_Item, ...]:
+def _distinct[Item](items: Iterable[Item]) -> tuple[Item, ...]:
     return tuple(dict.fromkeys(items))

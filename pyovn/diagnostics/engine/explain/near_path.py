@@ -12,7 +12,6 @@ The other VMs of web, and r1's routes for other prefixes, are left out. So are a
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TypeAlias
 
 from pyovn.catalogue.fault import Row
 from pyovn.diagnostics.engine.explain.causes.route_commands import nat_rules, static_routes
@@ -26,7 +25,7 @@ from pyovn.diagnostics.model.network.view import MACHINES, PAIRED
 from pyovn.ovsdb.row import Table, tables_of
 from pyovn.schemas import nb
 
-Key: TypeAlias = tuple[type[Table], str]
+type Key = tuple[type[Table], str]
 """A row's table and UUID."""
 
 

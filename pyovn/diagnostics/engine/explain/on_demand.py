@@ -15,7 +15,7 @@ For example, a check asks whether the router port that a switch port names exist
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from pyovn.diagnostics.model.database.fetch import Fetch
 from pyovn.diagnostics.model.database.rows import FEW, conditions_for
@@ -26,8 +26,6 @@ from pyovn.query import Each, Engine, Index
 from pyovn.query.declared import Some
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
-
-T = TypeVar("T")
 
 _CHILDREN: dict[type[Table], tuple[type[Table], str]] = {
     nb.LogicalSwitchPort: (nb.LogicalSwitch, "ports"),
@@ -62,7 +60,7 @@ class OnDemand:
         self._done: set[_Search] = set()
         self._rows: set[tuple[type[Table], str]] = set()
 
-    def run(self, function: Callable[..., Iterable[T]], arguments: Iterable[tuple[Any, ...]]) -> list[T]:
+    def run[T](self, function: Callable[..., Iterable[T]], arguments: Iterable[tuple[Any, ...]]) -> list[T]:
         """The results of `function(db, *each)` for each tuple of arguments."""
         calls = list(arguments)
         while True:

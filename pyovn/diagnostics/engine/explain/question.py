@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from ipaddress import IPv4Interface, IPv6Interface
-from typing import Literal, TypeVar
+from typing import Literal
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.engine.explain.packet_trace import Leg, TraceStep
@@ -28,8 +28,6 @@ from pyovn.northd.registers import NEXT_HOP_IPV4, NEXT_HOP_IPV6
 from pyovn.packet.address_objects import as_interface
 from pyovn.packet.flow import ICMP
 from pyovn.schemas import nb, vswitch
-
-Rule = TypeVar("Rule", nb.NAT, nb.LogicalRouterPolicy, nb.LogicalRouterStaticRoute)
 
 
 class PacketKind(Value, frozen=True):
@@ -200,7 +198,9 @@ class Question(Value, frozen=True):
             return datapath.name
         return datapath.northbound
 
-    def of_router(self, step: TraceStep, kind: type[Rule], column: str) -> Rule | None:
+    def of_router[Rule: (nb.NAT, nb.LogicalRouterPolicy, nb.LogicalRouterStaticRoute)](
+        self, step: TraceStep, kind: type[Rule], column: str
+    ) -> Rule | None:
         """The northbound row, in the table `kind`, that caused the router flow of a trace step.
 
         `column` is the Logical_Router column that refers to such rows.

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import chain, islice
-from typing import TypeVar
 
 from pyovn.catalogue.fault import Fault, Row
 from pyovn.catalogue.fix import atom, nbctl
@@ -35,8 +34,6 @@ from pyovn.northd.pipeline import Stage
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, nb_settings
 from pyovn.schemas.setting import settings_of
-
-T = TypeVar("T", bound=Table)
 
 MAX_TRIALS = 15
 
@@ -144,7 +141,7 @@ def _used_rows(question: Question) -> Iterator[Key]:
         yield nb.LogicalRouter if datapath.is_router else nb.LogicalSwitch, datapath.northbound
 
 
-def _whole(question: Question, table: type[T], uuid: str) -> T | None:
+def _whole[T: Table](question: Question, table: type[T], uuid: str) -> T | None:
     rows = question.northbound.where(table, "_uuid", uuid, columns=" ".join(table.__columns__))
     return rows[0] if rows else None
 

@@ -19,7 +19,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import accumulate
 from operator import or_
-from typing import Generic, NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.engine.explain.example import Example
@@ -76,15 +76,12 @@ class Part(Protocol):
         """An example packet that arrives."""
 
 
-P = TypeVar("P", bound=Part)
-
-
 MAX_EXCEPTIONS = 3
 """The most VMs that the name of their switch may leave out, as in `switch web (except vm7)`."""
 
 
 @dataclass
-class _Block(Generic[P]):
+class _Block[P: Part]:
     """Senders and targets between which the same traffic passes."""
 
     senders: int
@@ -102,7 +99,9 @@ class _Group(NamedTuple):
     boxes: list[Box]
 
 
-def lines(network: ReadNetwork, parts: Sequence[P], chosen: Callable[[P], list[Box]]) -> tuple[TrafficLine, ...]:
+def lines[P: Part](
+    network: ReadNetwork, parts: Sequence[P], chosen: Callable[[P], list[Box]]
+) -> tuple[TrafficLine, ...]:
     """The lines for the packets that `chosen` selects from each part. Those with the most pairs come first."""
     blocks: list[_Block[P]] = []
     for part in parts:
@@ -129,7 +128,7 @@ def sample_of(part: Part, box: Box) -> tuple[int, int, PacketKind]:
     return sender, target, kind_of(box)
 
 
-def _blocks(part: P, boxes: list[Box]) -> Iterator[_Block[P]]:
+def _blocks[P: Part](part: P, boxes: list[Box]) -> Iterator[_Block[P]]:
     """Split the packets of one part into blocks that have no pair in common."""
     descriptions: dict[frozenset[Box], str] = {}
     for senders in _groups(boxes, SENDER):
@@ -177,21 +176,21 @@ def _groups(boxes: list[Box], dimension: int) -> list[_Group]:
     return [group for group in finished if group.boxes]
 
 
-def _with_joined_senders(blocks: list[_Block[P]]) -> list[_Block[P]]:
+def _with_joined_senders[P: Part](blocks: list[_Block[P]]) -> list[_Block[P]]:
     joined: dict[tuple[int, str], _Block[P]] = {}
     for block in blocks:
         joined.setdefault((block.targets, block.traffic), block).senders |= block.senders
     return list(joined.values())
 
 
-def _with_joined_targets(blocks: list[_Block[P]]) -> list[_Block[P]]:
+def _with_joined_targets[P: Part](blocks: list[_Block[P]]) -> list[_Block[P]]:
     joined: dict[tuple[int, str], _Block[P]] = {}
     for block in blocks:
         joined.setdefault((block.senders, block.traffic), block).targets |= block.targets
     return list(joined.values())
 
 
-def _line(network: ReadNetwork, block: _Block[P], ends: dict[int, End]) -> TrafficLine:
+def _line[P: Part](network: ReadNetwork, block: _Block[P], ends: dict[int, End]) -> TrafficLine:
     senders = [ends[number] for number in members(_without_single(block.senders, block.targets))]
     targets = [ends[number] for number in members(_without_single(block.targets, block.senders))]
     to_itself = (block.senders & block.targets).bit_count()

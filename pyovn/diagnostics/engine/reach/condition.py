@@ -6,7 +6,6 @@ No cross product is built: each operand of `&&` and `||` splits only the packets
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TypeAlias
 
 from pyovn.diagnostics.engine.reach.packets import PacketSet
 from pyovn.diagnostics.engine.reach.space import Box, Divided
@@ -19,7 +18,7 @@ from pyovn.logical.simplify import simplify
 from pyovn.logical.symbols import Symbol
 from pyovn.openflow.fields import Subfield
 
-Predicate: TypeAlias = Callable[[ReadNetwork, PacketSet, list[Box]], Divided]
+type Predicate = Callable[[ReadNetwork, PacketSet, list[Box]], Divided]
 """A function that splits the given packets (a list of `Box`) of a packet set into those that match and those that do
 not.
 """

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.diagnostics.engine.reach.space import Box, Divided
 from pyovn.diagnostics.engine.reach.values import Bits, equal
@@ -15,7 +15,7 @@ NEW, ESTABLISHED, REPLY, INVALID, TRACKED, SNAT, DNAT = 0x01, 0x02, 0x08, 0x10, 
 ANSWERS = {ICMP: (8, 0), ICMPV6: (128, 129)}
 """The ICMP types of an echo request and its reply, by protocol."""
 
-Ends: TypeAlias = tuple[Bits, ...]
+type Ends = tuple[Bits, ...]
 """A connection tuple: protocol, IPv4 source and destination, IPv6 source and destination, source and
 destination port.
 """

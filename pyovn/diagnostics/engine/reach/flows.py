@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache, partial
 from operator import itemgetter
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.diagnostics.engine.reach.conjuncts import KEPT, port_group_of
 from pyovn.diagnostics.engine.reach.flow_index import FlowIndex
@@ -24,7 +24,7 @@ from pyovn.packet import slot
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import FlowIds
 
-TableId: TypeAlias = tuple[str, int]
+type TableId = tuple[str, int]
 """A pipeline and the number of a table in it."""
 BEFORE_TABLES: TableId = "ingress", -1
 """The place of packets that have not entered their first datapath yet."""
@@ -67,7 +67,7 @@ class PossibleFlows(NamedTuple):
     """
 
 
-GroupsOf: TypeAlias = Callable[[int, Mapping[str, list[sb.LogicalFlow]]], Iterable[str]]
+type GroupsOf = Callable[[int, Mapping[str, list[sb.LogicalFlow]]], Iterable[str]]
 """Given the index of the field `inport` or `outport` and the flows of each port group, returns the groups that may
 contain that port for the packets being traced.
 """

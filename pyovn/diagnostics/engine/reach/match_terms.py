@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from itertools import product
-from typing import Any, TypeAlias
+from typing import Any
 
 from pyovn.diagnostics.engine.reach.conjuncts import conjuncts
 from pyovn.diagnostics.model.database.memory import remembered
@@ -22,7 +22,7 @@ from pyovn.logical.lexer import Cursor, LogicalError
 from pyovn.logical.parser import Scope, parse
 from pyovn.schemas import sb
 
-Term: TypeAlias = dict[str, Any]
+type Term = dict[str, Any]
 """The values that each limited field can have: a frozenset of names for a logical port, and otherwise a `RangeSet`."""
 
 MAX_TERMS = 16

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, TypeAlias
+from typing import Any
 
 from pyovn.diagnostics.engine.reach.connections import ANSWERS, CommittedConnection
 from pyovn.diagnostics.engine.reach.space import Box
@@ -14,7 +14,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6
 from pyovn.schemas import sb
 
-Trail: TypeAlias = "tuple[Trail, Datapath, sb.LogicalFlow, list[Bits]] | None"
+type Trail = tuple[Trail, Datapath, sb.LogicalFlow, list[Bits]] | None
 """A linked list of visited tables. Each node holds the previous node, the datapath, the matching flow, and the fields
 before its actions. If no flow matched, the flow is a stub with only the `_uuid` of some flow of that table.
 """

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import re
 from functools import lru_cache
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.diagnostics.engine.reach.conjuncts import KEPT, conjuncts
 from pyovn.diagnostics.engine.reach.values import HOST, Bits, number_at, write
@@ -29,7 +29,7 @@ from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6
 
-Term: TypeAlias = tuple[int, int, int]
+type Term = tuple[int, int, int]
 """The index of a packet field, a value and a mask."""
 
 _REGISTER_TEST = re.compile(r"!?(?:reg|flags|ct\.|ct_mark|vlan\.present)[\w.\[\]]*(?: == \d+)?")

@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache, reduce
 from itertools import cycle
 from operator import and_, itemgetter, or_
-from typing import Any, TypeAlias
+from typing import Any
 
 from pyovn.logical.sets import Range
 
@@ -31,9 +31,9 @@ SENDER, TARGET, PROTOCOL, SOURCE_PORT, PORT = range(5)
 """The dimensions in which ordinary packets differ."""
 LAST = 0xFFFF
 
-Box: TypeAlias = tuple[Any, ...]
+type Box = tuple[Any, ...]
 """A tuple with a nonempty set of values for each dimension. It stands for every combination of these values."""
-Divided: TypeAlias = tuple[list[Box], list[Box]]
+type Divided = tuple[list[Box], list[Box]]
 """The packets for which a condition holds, and the others."""
 
 

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TypeAlias
 
 from pyovn.diagnostics.engine.reach.exchange import Sending
 from pyovn.diagnostics.engine.reach.packets import PacketSet
@@ -19,7 +18,7 @@ from pyovn.diagnostics.model.network.view import OUTWARD
 from pyovn.diagnostics.model.network.words import place
 from pyovn.diagnostics.model.outside.facts import Fact, FactKind, machine_behind, route_inward
 
-UsedFact: TypeAlias = tuple[Fact, list[Box]]
+type UsedFact = tuple[Fact, list[Box]]
 
 
 def used_facts(sending: Sending, arrival: PacketSet) -> Iterator[UsedFact]:

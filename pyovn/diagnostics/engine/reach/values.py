@@ -11,7 +11,7 @@ For example, a set with every destination port has `(Piece(16, BitSource(PORT, 1
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.diagnostics.engine.reach.origins import BitSource
 from pyovn.diagnostics.engine.reach.space import TARGET, Box, Divided, divide, members, spread
@@ -36,7 +36,7 @@ class Piece(NamedTuple):
     """The offset of the bits in their origin, or the value of constant bits."""
 
 
-Bits: TypeAlias = int | tuple[Piece, ...]
+type Bits = int | tuple[Piece, ...]
 """A number, or a tuple of pieces, least significant first, of which at least one is symbolic."""
 
 

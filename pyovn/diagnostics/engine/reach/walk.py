@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache, partial
 from heapq import heappop, heappush
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.engine.reach import connections as ct
@@ -64,7 +64,7 @@ _OWN_PORT = {Pipeline.INGRESS: INPORT, Pipeline.EGRESS: OUTPORT}
 _NEITHER: Divided = [], []
 _WORDS = {pipeline: pipeline.word for pipeline in Pipeline}
 
-Visits: TypeAlias = dict[tuple[str, TableId], list[PacketSet]]
+type Visits = dict[tuple[str, TableId], list[PacketSet]]
 """The packets that have reached each table of each datapath."""
 
 
@@ -160,7 +160,7 @@ class WalkContext(Value, frozen=True):
         return replace(self, sender=self.receiver, receiver=self.sender, answering=not self.answering)
 
 
-Effect: TypeAlias = Callable[["SetWalk", PacketSet, Any], Sequence[PacketSet] | None]
+type Effect = Callable[["SetWalk", PacketSet, Any], Sequence[PacketSet] | None]
 """A function that implements a logical action. It either changes the packets in place and returns None, or returns the
 packet sets on which the next action runs.
 """

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.engine.trace.names import Names
@@ -141,13 +141,12 @@ class Step:
         return self.trace.network.port_key(self.datapath, name)
 
 
-Simulation: TypeAlias = Callable[[Step, Any], None]
-S = TypeVar("S", bound=Simulation)
+type Simulation = Callable[[Step, Any], None]
 SIMULATIONS: dict[type, Simulation] = {}
 """The simulation function for each action class. Classes without an entry have no visible effect."""
 
 
-def simulates(*kinds: type) -> Callable[[S], S]:
+def simulates[S: Simulation](*kinds: type) -> Callable[[S], S]:
     """Register the function that simulates these classes of actions."""
 
     def register(simulation: S) -> S:

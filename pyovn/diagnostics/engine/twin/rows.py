@@ -6,7 +6,6 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 from itertools import count
 from types import ModuleType
-from typing import TypeVar
 from uuid import UUID
 
 from pyovn.catalogue.upstream import optional_groups, runs_upstream
@@ -21,8 +20,6 @@ from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table, replace, schema_of, table_schema, tables_of
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import FlowIds, PortOptions
-
-T = TypeVar("T", bound=Table)
 
 _OUTPUT = re.compile(r'outport = "([^"]*)"; output;')
 _UNICAST_MAC = re.compile(r"eth\.(?:src|dst) == \{?(\w[02468ace](?::\w\w){5})")
@@ -47,17 +44,21 @@ class _Copy:
         self.fetch = fetch
         self.rows: dict[str, Table] = {}
 
-    def read(self, table: type[T], column: str = "", values: Iterable[object] = ("",), function: str = "==") -> list[T]:
+    def read[T: Table](
+        self, table: type[T], column: str = "", values: Iterable[object] = ("",), function: str = "=="
+    ) -> list[T]:
         """The rows in which a column has one of the values; all rows without a column."""
         conditions = [[column, function, value] if column else [] for value in values]
         found = self.fetch(table, conditions, ("_uuid", *table.__columns__)) if conditions else []
         return [row for rows in found for row in rows]
 
-    def keep(self, rows: list[T]) -> list[T]:
+    def keep[T: Table](self, rows: list[T]) -> list[T]:
         self.rows.update((row.uuid, row) for row in rows)
         return rows
 
-    def take(self, table: type[T], column: str = "", values: Iterable[object] = ("",), function: str = "==") -> list[T]:
+    def take[T: Table](
+        self, table: type[T], column: str = "", values: Iterable[object] = ("",), function: str = "=="
+    ) -> list[T]:
         return self.keep(self.read(table, column, values, function))
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from enum import IntEnum
-from typing import ClassVar, TypeAlias
+from typing import ClassVar
 
 from pyovn.catalogue.fix import Fix, Rewrite, chained, command, notes_of, only_advice, with_blanks
 from pyovn.core.value import Value
@@ -19,7 +19,7 @@ from pyovn.diagnostics.model.network.words import CIDR, any_address, cidr_note
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 
-Ids: TypeAlias = Mapping[str, str]
+type Ids = Mapping[str, str]
 """The `external_ids` of a row."""
 
 

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.schemas import nb
 
-NamedRow: TypeAlias = (
-    nb.LogicalSwitch | nb.LogicalRouter | nb.LogicalSwitchPort | nb.LogicalRouterPort | nb.LoadBalancer
-)
+type NamedRow = nb.LogicalSwitch | nb.LogicalRouter | nb.LogicalSwitchPort | nb.LogicalRouterPort | nb.LoadBalancer
 QUALIFIER = "~"
 """Separates a name that is not unique from a part of its row's id."""
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from pyovn.diagnostics.model.database.memory import RowListCache
 from pyovn.diagnostics.model.database.sessions import Sessions
@@ -19,9 +19,7 @@ if TYPE_CHECKING:
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.store import Store
 
-T = TypeVar("T", bound=Table)
-V = TypeVar("V")
-PlainFetch: TypeAlias = Callable[[str, Sequence[list[Any]], Sequence[str]], list[list[dict[str, Any]]]]
+type PlainFetch = Callable[[str, Sequence[list[Any]], Sequence[str]], list[list[dict[str, Any]]]]
 """Like `Fetch`, with the table's name, and with each row as a dict of its columns."""
 MANY_CONDITIONS = 50
 """The results of a request with more conditions than this are cached as one entry, because each condition selects only
@@ -30,7 +28,9 @@ a few rows.
 
 
 class Fetch(Protocol):
-    def __call__(self, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str], /) -> list[list[T]]:
+    def __call__[T: Table](
+        self, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str], /
+    ) -> list[list[T]]:
         """For each `[column, function, value]`, the rows that meet it; for `[]`, all rows.
 
         Only `columns` may be read from them.
@@ -38,7 +38,7 @@ class Fetch(Protocol):
 
 
 def typed(plain_fetch: PlainFetch) -> Fetch:
-    def fetch(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+    def fetch[T: Table](table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
         groups = plain_fetch(table.__table__, conditions, columns)
         rows = iter(typed_rows(table, list(chain.from_iterable(groups))))
         return [list(islice(rows, len(group))) for group in groups]
@@ -50,7 +50,7 @@ def fetch_in(store: Store, kept_rows: int = 0) -> Fetch:
     """Fetch rows from a store. The results of searches are cached, up to `kept_rows` rows."""
     kept = RowListCache(kept_rows)
 
-    def fetch(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+    def fetch[T: Table](table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
         if table is Sessions:
             return [[] for _ in conditions]
         if table is Origin or table is Misfit:
@@ -60,7 +60,7 @@ def fetch_in(store: Store, kept_rows: int = 0) -> Fetch:
             return select(table, conditions)
         return [select(table, [condition])[0] for condition in conditions]
 
-    def select(table: type[T], conditions: Sequence[list[Any]]) -> list[list[T]]:
+    def select[T: Table](table: type[T], conditions: Sequence[list[Any]]) -> list[list[T]]:
         key = (table, str(conditions))
         version = store.version(table)
         results: list[list[T]] | None = kept.at_version(key, version)
@@ -72,7 +72,7 @@ def fetch_in(store: Store, kept_rows: int = 0) -> Fetch:
     return fetch
 
 
-def _search(store: Store, table: type[T], condition: list[Any]) -> list[T]:
+def _search[T: Table](store: Store, table: type[T], condition: list[Any]) -> list[T]:
     rows = store.rows(table)
     if not condition:
         return list(rows.values())
@@ -110,7 +110,7 @@ def elements(row: Table, column: str) -> tuple[Any, ...]:
     return value if type(value) is tuple else present(value)
 
 
-def present(value: V | None) -> tuple[V, ...]:
+def present[V](value: V | None) -> tuple[V, ...]:
     """The value of an optional column, as a set."""
     return () if value is None else (value,)
 
@@ -118,7 +118,7 @@ def present(value: V | None) -> tuple[V, ...]:
 def with_sessions(fetch: Fetch, sessions: Sessions) -> Fetch:
     """A copy of a southbound database, with the sessions of the server that has the original."""
 
-    def fetch_more(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+    def fetch_more[T: Table](table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
         return [[cast("T", sessions)] for _ in conditions] if table is Sessions else fetch(table, conditions, columns)
 
     return fetch_more
@@ -127,7 +127,9 @@ def with_sessions(fetch: Fetch, sessions: Sessions) -> Fetch:
 def hiding(fetch: Fetch, uuids: Collection[str]) -> Fetch:
     """The database without these rows."""
 
-    def fetch_others(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+    def fetch_others[T: Table](
+        table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]
+    ) -> list[list[T]]:
         return [[row for row in rows if row.uuid not in uuids] for rows in fetch(table, conditions, columns)]
 
     return fetch_others if uuids else fetch
@@ -139,7 +141,7 @@ def undone(fetch: Fetch, changes: Iterable[Change]) -> Fetch:
     for change in changes:
         changed.setdefault(change.table, {})[change.uuid] = change.old
 
-    def fetch_old(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+    def fetch_old[T: Table](table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
         old = changed.get(table, {})
         results = []
         for condition, rows in zip(conditions, fetch(table, conditions, columns)):

@@ -8,7 +8,7 @@ packets concerned.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from pyovn.diagnostics.model.database.fetch import Fetch
 from pyovn.ovsdb.foreign import Origin
@@ -18,7 +18,6 @@ from pyovn.schemas import nb
 if TYPE_CHECKING:
     from pyovn.ovsdb.store import Store
 
-T = TypeVar("T", bound=Table)
 
 KUBE_OVN = "Kube-OVN"
 DNAT_TO_PORT = "ls_dnat_mod_dl_dst"
@@ -55,7 +54,7 @@ def marked_as_unpatched(southbound: Fetch, fork: str, *, is_only_source: bool) -
     `is_only_source` means that the real one was not given.
     """
 
-    def fetch(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+    def fetch[T: Table](table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
         results = southbound(table, conditions, columns)
         if table is not Origin:
             return results

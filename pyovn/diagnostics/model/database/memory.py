@@ -9,10 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from functools import wraps
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
-F = TypeVar("F", bound=Callable[..., Any])
-T = TypeVar("T")
 ROWS_PER_ENTRY = 4
 """The memory that an entry of a `RowListCache` needs apart from its rows, in rows."""
 KEPT_ROWS = 60_000
@@ -80,7 +78,7 @@ class ResultCache:
                 self.forget([key])
 
 
-def remembered(function: F) -> F:
+def remembered[F: Callable[..., Any]](function: F) -> F:
     """Cache a function in the `memory` of its first argument."""
 
     @wraps(function)
@@ -116,7 +114,7 @@ class RowListCache:
         self._made[key] = self._made.pop(key)
         return entry[1]
 
-    def get(self, key: Hashable, rows: Sequence[Any], make: Callable[[], T], version: object = None) -> T:
+    def get[T](self, key: Hashable, rows: Sequence[Any], make: Callable[[], T], version: object = None) -> T:
         """The cached value for these rows, or else the result of `make`."""
         old, kept = self._remove(key) if key in self._made else (None, None)
         value = cast("T", kept) if old is rows or old == rows else make()

@@ -9,15 +9,14 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 from pyovn.diagnostics.model.database.fetch import Fetch, elements
 from pyovn.diagnostics.model.database.memory import ResultCache
 from pyovn.ovsdb.row import Table, column_type
 from pyovn.schemas import sb
 
-T = TypeVar("T", bound=Table)
-RowChange: TypeAlias = tuple[type[Table], Any, Any]
+type RowChange = tuple[type[Table], Any, Any]
 """A table, and one of its rows before and after a change."""
 
 MANY = 400
@@ -112,7 +111,9 @@ class FetchedRows:
         self._memory = memory or ResultCache()
         self._lookups: dict[type[Table], dict[tuple[str, str | None], _Lookups]] = defaultdict(dict)
 
-    def where(self, table: type[T], column: str = "", value: Any = "", *, columns: str | None = None) -> list[T]:
+    def where[T: Table](
+        self, table: type[T], column: str = "", value: Any = "", *, columns: str | None = None
+    ) -> list[T]:
         """The rows whose `column` equals or includes `value`, or is empty if that is None.
 
         Without a column, all rows.
@@ -123,14 +124,18 @@ class FetchedRows:
         self._memory.read((lookups, value))
         return list(lookups.found.get(value, {}).values())
 
-    def among(self, table: type[T], column: str, values: Sequence[Any], *, columns: str | None = None) -> list[T]:
+    def among[T: Table](
+        self, table: type[T], column: str, values: Sequence[Any], *, columns: str | None = None
+    ) -> list[T]:
         """Like `where`, for several values in one request."""
         lookups = self.prefetch(table, column, values, columns=columns)
         for value in values:
             self._memory.read((lookups, value))
         return [row for value in values for row in lookups.found.get(value, {}).values()]
 
-    def prefetch(self, table: type[T], column: str, values: Iterable[Any], *, columns: str | None = None) -> _Lookups:
+    def prefetch[T: Table](
+        self, table: type[T], column: str, values: Iterable[Any], *, columns: str | None = None
+    ) -> _Lookups:
         """Fetch the rows for several values in one request, without recording a dependency."""
         lookups = self._lookups_for(table, column, columns)
         missing = [] if lookups.is_complete else [value for value in values if value not in lookups.found]
@@ -151,7 +156,7 @@ class FetchedRows:
             lookups.found[value] = {row.uuid: row for row in rows}
         return lookups
 
-    def _whole_table_if_cheaper(
+    def _whole_table_if_cheaper[T: Table](
         self, table: type[T], lookups: _Lookups, missing: int, columns: str | None
     ) -> _Lookups | None:
         """All rows of a table, if that costs less than fetching the `missing` values of a look-up."""
@@ -168,39 +173,39 @@ class FetchedRows:
             columns = " ".join((*lookups.columns[1:], lookups.column))
         return self.prefetch(table, "", [""], columns=columns)
 
-    def _whole(self, table: type[T], columns: set[str]) -> _Lookups | None:
+    def _whole[T: Table](self, table: type[T], columns: set[str]) -> _Lookups | None:
         """All rows of a table, if they have already been fetched with these columns."""
         cached = (each for each in self._lookups[table].values() if not each.column and each.found)
         return next((each for each in cached if columns.issubset(each.columns)), None)
 
-    def note(self, table: type[T], column: str, rows: Iterable[T]) -> None:
+    def note[T: Table](self, table: type[T], column: str, rows: Iterable[T]) -> None:
         """Cache rows that were already fetched under their values of `column`, which must be unique, so that later
         look-ups need no request.
         """
         self._file(self._lookups_for(table, column, None), rows)
 
-    def _file(self, lookups: _Lookups, rows: Iterable[T]) -> None:
+    def _file[T: Table](self, lookups: _Lookups, rows: Iterable[T]) -> None:
         for row in rows:
             for value in elements(row, lookups.column) or [None]:
                 lookups.found.setdefault(value, {})[row.uuid] = row
 
-    def _lookups_for(self, table: type[T], column: str, columns: str | None) -> _Lookups:
+    def _lookups_for[T: Table](self, table: type[T], column: str, columns: str | None) -> _Lookups:
         known = self._lookups[table]
         if (column, columns) not in known:
             known[column, columns] = _Lookups(column, self._tables[table] if columns is None else columns)
         return known[column, columns]
 
-    def one(self, table: type[T], column: str, value: Any) -> T | None:
+    def one[T: Table](self, table: type[T], column: str, value: Any) -> T | None:
         """The first row whose `column` equals or includes `value`, or None."""
         return next(iter(self.where(table, column, value)), None)
 
-    def named(self, table: type[T], name: str) -> T | None:
+    def named[T: Table](self, table: type[T], name: str) -> T | None:
         return self.one(table, "name", name)
 
-    def row(self, table: type[T], uuid: str) -> T | None:
+    def row[T: Table](self, table: type[T], uuid: str) -> T | None:
         return self.one(table, "_uuid", uuid)
 
-    def hinted(self, table: type[T], hint: str) -> T | None:
+    def hinted[T: Table](self, table: type[T], hint: str) -> T | None:
         """The row whose uuid begins with the digits of a flow's stage hint."""
         rows = self.where(table, columns="") if hint else ()
         return next((self.row(table, row.uuid) for row in rows if row.uuid.startswith(hint)), None)

@@ -7,7 +7,6 @@ added, as in `web~3a1cb157`.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TypeAlias
 
 from pyovn.diagnostics.model.clouds.cloud import Rank
 from pyovn.diagnostics.model.clouds.known import (
@@ -30,8 +29,8 @@ from pyovn.diagnostics.model.network.addresses import addresses_in, parse_addres
 from pyovn.diagnostics.model.network.view import MACHINES, NORTHBOUND, ReadNetwork
 from pyovn.schemas import nb, sb
 
-NamedTable: TypeAlias = type[NamedRow]
-Meanings: TypeAlias = dict[str, Rank]
+type NamedTable = type[NamedRow]
+type Meanings = dict[str, Rank]
 """The UUIDs of the rows that a word may mean, each with its rank."""
 
 COLUMNS: dict[NamedTable, str] = {

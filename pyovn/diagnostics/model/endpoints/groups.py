@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import TypeAlias
 
 from pyovn.diagnostics.model.database.memory import remembered
 from pyovn.diagnostics.model.database.ports import LogicalPort
@@ -30,8 +29,8 @@ from pyovn.diagnostics.model.network.errors import Unclear
 from pyovn.diagnostics.model.network.view import MACHINES, ReadNetwork
 from pyovn.schemas import nb, sb
 
-EndSet: TypeAlias = frozenset[End]
-EndGroup: TypeAlias = dict[str, EndSet]
+type EndSet = frozenset[End]
+type EndGroup = dict[str, EndSet]
 """Endpoints grouped by the datapath of their ports. Endpoints without a port have the key `OUTSIDE`."""
 OUTSIDE = ""
 

@@ -58,5 +58,5 @@ def time_text(time_ms: int) -> str:
     seconds, milliseconds = divmod(time_ms, 1000)
     try:
         return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%d %H:%M:%S}.{milliseconds:03} UTC"
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return "at an invalid time"

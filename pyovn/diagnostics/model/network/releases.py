@@ -112,6 +112,6 @@ def _unknown_values(table: type[Table], column: str, value: Any) -> Iterator[str
 def _is_allowed(base: BaseType, atom: Any) -> bool:
     try:
         check_atom(base, atom)
-    except (OvsdbError, TypeError):
+    except OvsdbError, TypeError:
         return False
     return True

@@ -8,7 +8,7 @@ import tomllib
 from collections.abc import Iterator
 from difflib import get_close_matches
 from itertools import chain
-from typing import Any, Literal, TypeAlias, get_args, get_origin
+from typing import Any, Literal, get_args, get_origin
 
 import msgspec
 
@@ -38,7 +38,7 @@ _PREFIXES = ("prefix", "prefixes", "masquerade_subnets")
 _RANGES = {"vlan": range(4096), "listens": range(1, 65536)}
 _SCALARS = {str: "text in quotes", int: "a number", bool: "true or false, without quotes"}
 
-Place: TypeAlias = tuple[str | int, ...]
+type Place = tuple[str | int, ...]
 """The keys and list indexes that lead to a value, such as ("router", 0, "name")."""
 
 

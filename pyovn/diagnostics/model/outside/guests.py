@@ -7,7 +7,7 @@ its port security, and those that routes send to it.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.diagnostics.model.database.memory import remembered
 from pyovn.diagnostics.model.database.ports import LogicalPort
@@ -32,7 +32,7 @@ from pyovn.logical.sets import Range
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import RouterAdvertisements, SwitchPortOptions
 
-RoutingTable: TypeAlias = tuple[Sequence[Range], PortAddress | None, list[tuple[PortAddress, int]]]
+type RoutingTable = tuple[Sequence[Range], PortAddress | None, list[tuple[PortAddress, int]]]
 """The numbers of some VMs' ports, the sources to which their routes apply (None for all), and the prefixes with their
 next hops.
 """

@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import product
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pyovn.diagnostics.model.database.fetch import present
 from pyovn.diagnostics.model.database.memory import remembered
@@ -35,7 +35,6 @@ from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
 
-T = TypeVar("T", bound=Table)
 _COLUMNS: dict[type[Table], str] = {
     nb.LogicalRouter: "ports nat static_routes policies load_balancer",
     nb.LogicalRouterPolicy: "action",
@@ -313,12 +312,12 @@ def _grouped_vips(network: ReadNetwork, ipv6: bool) -> RangeSet:
     return _vips(network, tuple(uuid for row in groups for uuid in row.load_balancer), ipv6)
 
 
-def _rows(network: ReadNetwork, table: type[T], references: Iterable[str]) -> list[T]:
+def _rows[T: Table](network: ReadNetwork, table: type[T], references: Iterable[str]) -> list[T]:
     return [row for uuid in references if (row := _by_uuid(network, table).get(uuid))]
 
 
 @remembered
-def _by_uuid(network: ReadNetwork, table: type[T]) -> dict[str, T]:
+def _by_uuid[T: Table](network: ReadNetwork, table: type[T]) -> dict[str, T]:
     """A whole northbound table, because a provider network can have thousands of routers."""
     return {row.uuid: row for row in network.northbound.where(table, columns=_COLUMNS.get(table))}
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from functools import lru_cache
 from itertools import groupby, product
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.model.database.memory import remembered
@@ -27,7 +27,6 @@ from pyovn.diagnostics.model.outside.leases import ON_LINK, leases
 from pyovn.diagnostics.model.outside.segments import Segment, bridged, l2_segment, physical_ports, toward_outside
 from pyovn.schemas import nb, sb
 
-T = TypeVar("T")
 _DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
 
 
@@ -290,7 +289,7 @@ class PhysicalPath(NamedTuple):
     before: tuple[tuple[Router, PhysicalRoute], ...]
 
 
-def follow_routes(
+def follow_routes[T](
     network: ReadNetwork,
     router: Router,
     packets: list[T],

@@ -6,8 +6,6 @@ it maps. If the host is unknown or maps none, packets may use every segment.
 
 from __future__ import annotations
 
-from typing import TypeAlias
-
 from pyovn.diagnostics.model.database.fetch import present
 from pyovn.diagnostics.model.database.memory import remembered
 from pyovn.diagnostics.model.database.ports import LogicalPort
@@ -18,7 +16,7 @@ from pyovn.diagnostics.model.network.view import ANY_HOST, PHYSICAL, ReadNetwork
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
-Segment: TypeAlias = tuple[str, int]
+type Segment = tuple[str, int]
 
 
 @remembered

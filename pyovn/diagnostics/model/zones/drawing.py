@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 from pyovn.catalogue.fault import Fault, row_fault
 from pyovn.core import value
@@ -16,8 +16,6 @@ from pyovn.northd.problems.finder import SB_TABLES, ordered, problems_of
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import Table, replace
 from pyovn.schemas import nb, sb
-
-T = TypeVar("T")
 
 
 class Drawing:
@@ -68,7 +66,7 @@ class Drawing:
             yield row_fault(each.table, each.row, f"in zone {each.zone}, {each.fact}")
 
 
-def without_marks(value: T) -> T:
+def without_marks[T](value: T) -> T:
     """A picture, or a part of one, with the original names of ports and address sets."""
     if isinstance(value, tuple):
         parts: Any = map(without_marks, value)

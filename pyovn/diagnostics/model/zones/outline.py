@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from sys import intern
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -22,7 +22,7 @@ from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import RouterOptions
 
-Tables: TypeAlias = dict[str, dict[str, dict[str, Any]]]
+type Tables = dict[str, dict[str, dict[str, Any]]]
 """For each table and UUID, some columns of the row as Python values."""
 
 _COLUMNS = {

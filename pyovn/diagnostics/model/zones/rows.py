@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 from functools import cache, cached_property
-from typing import Any, TypeVar
+from typing import Any
 
 from pyovn.diagnostics.model.database.ports import named_datapath
 from pyovn.diagnostics.model.network.provenance import Provenance
@@ -13,8 +13,6 @@ from pyovn.logical.lexer import STRING_LITERAL, quote
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import Table, column_type, replaced
 from pyovn.schemas import nb, sb
-
-T = TypeVar("T", bound=Table)
 
 _PORT_COLUMNS: dict[type[Table], tuple[str, ...]] = {
     nb.BFD: ("logical_port",),
@@ -66,7 +64,7 @@ class ZoneRows:
         for row in (*northbound, *southbound):
             self._tables.setdefault(row.table, {})[row.uuid] = row.new
 
-    def table(self, table: type[T]) -> Mapping[str, T]:
+    def table[T: Table](self, table: type[T]) -> Mapping[str, T]:
         return self._tables.get(table, {})
 
     @cached_property
@@ -104,7 +102,7 @@ class Renaming:
         words = self._words
         return _NAME.sub(lambda found: words.get(found[0], found[0]), text) if '"' in text or "$" in text else text
 
-    def row(self, row: T) -> T:
+    def row[T: Table](self, row: T) -> T:
         """A row with the new names and UUIDs."""
         table = type(row)
         new = {column: _mapped(getattr(row, column), self.ports) for column in _PORT_COLUMNS.get(table, ())}

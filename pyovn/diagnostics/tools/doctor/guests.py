@@ -7,7 +7,7 @@ MTU can be read at the other end of its veth pair, so DHCP does not count there.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.diagnostics.model.network.addresses import addresses_in
 from pyovn.diagnostics.tools.doctor.node import Node
@@ -23,7 +23,7 @@ _EVERYWHERE = "0.0.0.0/0"
 _TAGGED_HEADER = 18
 """The most that `ovn-northd` adds to a `gateway_mtu` for the Ethernet header, in bytes."""
 
-Offer: TypeAlias = dict[str, list[Constant]]
+type Offer = dict[str, list[Constant]]
 """The numbers and addresses of each DHCP option."""
 
 

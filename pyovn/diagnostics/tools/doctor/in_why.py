@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from enum import Flag, auto
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.tools.doctor.node import Node
 
-Test: TypeAlias = Callable[[Node], Iterator[Fault]]
+type Test = Callable[[Node], Iterator[Fault]]
 
 
 class Link(Flag):

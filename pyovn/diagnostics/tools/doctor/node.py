@@ -21,7 +21,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pyovn.catalogue.fix import Guess
 from pyovn.catalogue.hosts import Host, as_machines, hosts_of
@@ -57,8 +57,6 @@ FEW_DATAPATHS = 8
 """The number of datapaths whose flows are read one by one. Upstream's server scans all flows for each of them."""
 CONTROLLER_PROTOCOL = "OpenFlow15"
 UNREGISTERED = "this host has no Chassis row"
-T = TypeVar("T", bound=Table)
-_State = TypeVar("_State")
 TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-cert": "ca_cert"}
 """Maps each TLS command-line option to its column in the SSL table."""
 _CLUSTER_FILE = "OVSDB CLUSTER"
@@ -77,7 +75,7 @@ _BINDING = (
 _INTERFACE = "name type ofport error admin_state link_state mtu mtu_request options external_ids bfd_status"
 
 
-def _select(rows: FetchedRows, table: type[T], columns: str, column: str, values: Iterable[Any]) -> list[T]:
+def _select[T: Table](rows: FetchedRows, table: type[T], columns: str, column: str, values: Iterable[Any]) -> list[T]:
     return rows.among(table, column, list(values) if column else [""], columns=columns)
 
 
@@ -354,7 +352,9 @@ class Node:
         """Whether this machine belongs to a cluster that `ovn-ctl invite --central` has built."""
         return SOUTHBOUND in self.servers and self.system.exists(f"{self.ovn_directory}/cluster-member.json")
 
-    def relay_rows(self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()) -> list[T]:
+    def relay_rows[T: Table](
+        self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()
+    ) -> list[T]:
         """Like `current_rows`, from the local relay."""
         fetch = partial(self.fetch, remote=f"unix:{self._ovn_rundir}/{RELAY}.sock")
         return _select(FetchedRows(fetch, {}), table, columns, column, values)
@@ -379,13 +379,13 @@ class Node:
 
         return self.settled(self.clusters, lambda found: all(map(is_complete, found.values())))
 
-    def settled(
+    def settled[State](
         self,
-        read: Callable[[], _State],
-        is_healthy: Callable[[_State], bool],
+        read: Callable[[], State],
+        is_healthy: Callable[[State], bool],
         seconds: float = RECOVERY_S,
         step_s: float = 0.5,
-    ) -> _State:
+    ) -> State:
         """Read a state until it is healthy, for at most `seconds`; returns the last one."""
         state = read()
         for _ in range(round(seconds / step_s)):
@@ -449,15 +449,17 @@ class Node:
         own = HostIds.ovn_remote(self.settings) if is_remote else ""
         return own or self._default_southbound
 
-    def rows(self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()) -> list[T]:
+    def rows[T: Table](self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()) -> list[T]:
         """All rows of a table, or those that have one of the values in `column`."""
         return _select(self._rows, table, columns, column, values)
 
-    def current_rows(self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()) -> list[T]:
+    def current_rows[T: Table](
+        self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()
+    ) -> list[T]:
         """Like `rows`, but read again on each call."""
         return _select(FetchedRows(self.fetch, {}), table, columns, column, values)
 
-    def with_uuids(self, table: type[T], columns: str, uuids: Iterable[str | None]) -> list[T]:
+    def with_uuids[T: Table](self, table: type[T], columns: str, uuids: Iterable[str | None]) -> list[T]:
         return self.rows(table, columns, "_uuid", sorted(set(filter(None, uuids))))
 
     def first_requests(self) -> list[Callable[[], object]]:
@@ -482,7 +484,7 @@ class Node:
         """Raise `CannotCheck` if the southbound database does not answer at `remote`."""
         self.fetch(sb.SBGlobal, [[]], ["_uuid"], remote)
 
-    def fetch(
+    def fetch[T: Table](
         self, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str], remote: str = ""
     ) -> list[list[T]]:
         """A `Fetch` for the tables of all databases. A server that has failed is not asked again."""
@@ -492,7 +494,7 @@ class Node:
         """Like `fetch`, for one database. It also serves the tables that belong to no schema."""
         return partial(self._fetch, database, "")
 
-    def _fetch(
+    def _fetch[T: Table](
         self, database: str, remote: str, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]
     ) -> list[list[T]]:
         remote = remote or self.remote(database)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from pyovn.diagnostics.model.database.fetch import PlainFetch
 from pyovn.diagnostics.model.network.errors import CannotCheck as CannotCheck
@@ -11,7 +11,7 @@ from pyovn.diagnostics.model.network.errors import CannotCheck as CannotCheck
 if TYPE_CHECKING:
     from pyovn.diagnostics.tools.probe.host import Capture, Pattern, Watched
 
-IpObject: TypeAlias = dict[str, Any]
+type IpObject = dict[str, Any]
 """A device or route, as `ip -j` describes it."""
 THIS_HOST = "this host"
 

@@ -145,5 +145,5 @@ def time_of(date_ms: int) -> str:
         return (
             f"{datetime.fromtimestamp(date_ms / 1000, UTC).astimezone():%Y-%m-%d %H:%M:%S}" if date_ms else "(no time)"
         )
-    except (ValueError, OverflowError, TypeError, OSError):
+    except ValueError, OverflowError, TypeError, OSError:
         return "(no time)"

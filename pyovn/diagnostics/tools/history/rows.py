@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import cache
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.diagnostics.model.database.fetch import elements
 from pyovn.ovsdb.row import Table, table_schema, tables_of
 from pyovn.schemas import nb
 
-Key: TypeAlias = tuple[type[Table], str]
+type Key = tuple[type[Table], str]
 """A row's table and uuid."""
-Rows: TypeAlias = dict[Key, Table]
+type Rows = dict[Key, Table]
 
 
 class Reference(NamedTuple):

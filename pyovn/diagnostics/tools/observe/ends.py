@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from functools import cache
-from typing import Any, TypeVar
+from typing import Any
 
 from pyovn.diagnostics.model.clouds.known import aliases, display_name
 from pyovn.diagnostics.model.endpoints.names import machine_names, name_in_dns, names_by_address
@@ -19,8 +19,6 @@ from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import DatapathIds, PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
-
-T = TypeVar("T", bound=Table)
 
 
 def name_of(datapath: sb.DatapathBinding) -> str:
@@ -43,13 +41,13 @@ class Directory:
         self._dns_names = cache(self._dns_names_in)
         self._groups = cache(self._groups_of)
 
-    def _find(self, table: type[T], column: str, value: Any) -> Iterator[T]:
+    def _find[T: Table](self, table: type[T], column: str, value: Any) -> Iterator[T]:
         return self._rows(table, self._db.find(table, column, value))
 
-    def _every(self, table: type[T]) -> Iterator[T]:
+    def _every[T: Table](self, table: type[T]) -> Iterator[T]:
         return self._rows(table, self._db.every(table))
 
-    def _rows(self, table: type[T], uuids: Iterable[str]) -> Iterator[T]:
+    def _rows[T: Table](self, table: type[T], uuids: Iterable[str]) -> Iterator[T]:
         return filter(None, (self._db.get(table, uuid) for uuid in uuids))
 
     def datapath(self, key: int) -> sb.DatapathBinding | None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
-from typing import Literal, NamedTuple, TypeVar
+from typing import Literal, NamedTuple
 
 from pyovn.catalogue.fault import Fault
 from pyovn.core.listing import counted, some_of
@@ -128,7 +128,6 @@ class Line(NamedTuple):
     """For an ACL, the part of `detail` in which it differs from the other ACLs of the box."""
 
 
-Item = TypeVar("Item", ShownPort, Rule)
 FEW, SEVERAL, MANY = 4, 12, 300
 """A box lists up to SEVERAL ports individually, or up to FEW in a picture with more than MANY ports."""
 
@@ -168,7 +167,7 @@ def _rules(place: Element, kind: RuleKind, limit: int) -> list[Line]:
     return [*found, Line(counted(rest, kind), where, kind)] if rest else found
 
 
-def _with_problems(items: Sequence[Item]) -> list[Item]:
+def _with_problems[Item: (ShownPort, Rule)](items: Sequence[Item]) -> list[Item]:
     return [item for item in items if item.problems][:SEVERAL]
 
 

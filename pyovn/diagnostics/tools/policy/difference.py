@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from enum import StrEnum
-from typing import Generic, NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.engine.explain.survey import Landing, Reachability, SurveyTerms
@@ -55,10 +55,7 @@ AT_ONCE = 10
 """The number of target switches or addresses that are analyzed together in one batch."""
 
 
-T = TypeVar("T")
-
-
-class Sides(NamedTuple, Generic[T]):
+class Sides[T](NamedTuple):
     """Something that exists once before the change and once after it."""
 
     before: T
@@ -81,7 +78,7 @@ class Batch(NamedTuple):
         return max(len(senders) * len(targets) - len(senders & targets) for senders, targets in sides)
 
 
-BoxesByPart: TypeAlias = dict[Reachability, list[Box]]
+type BoxesByPart = dict[Reachability, list[Box]]
 
 
 class FlowText(NamedTuple):

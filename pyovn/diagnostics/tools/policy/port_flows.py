@@ -8,7 +8,7 @@ groups.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
 from pyovn.diagnostics.model.database.fetch import Fetch, selector
 from pyovn.northd import topology
@@ -24,8 +24,6 @@ from pyovn.ovsdb.row import Table
 from pyovn.query import Engine, each
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import FlowIds
-
-T = TypeVar("T", bound=Table)
 
 
 class Needed(NamedTuple):
@@ -105,7 +103,7 @@ class PortFlows:
     def added_to(self, southbound: Fetch) -> Fetch:
         """The compiler's southbound database with these flows."""
 
-        def fetch(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+        def fetch[T: Table](table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
             results = southbound(table, conditions, columns)
             if table is not sb.LogicalFlow:
                 return results

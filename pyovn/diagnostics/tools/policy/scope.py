@@ -28,7 +28,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from functools import cached_property
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.diagnostics.engine.reach.match_terms import ACL_HINT, Term, families_of, has_transport, terms_of
 from pyovn.diagnostics.engine.reach.space import TARGET, Box, members, spread, tidy
@@ -59,9 +59,9 @@ from pyovn.diagnostics.tools.policy.watched import (
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import LoadBalancerOptions, RouterOptions, SwitchPortOptions
 
-Pairs: TypeAlias = list[Box]
+type Pairs = list[Box]
 """Boxes with two dimensions: the endpoint from which a packet comes, and the one to which it goes."""
-Headers: TypeAlias = tuple[RangeSet, RangeSet]
+type Headers = tuple[RangeSet, RangeSet]
 """The source and the destination addresses of packets."""
 _ANY_HEADERS = {ipv6: (addresses, addresses) for ipv6, addresses in ANY_ADDRESS.items()}
 EVERYBODY = -1

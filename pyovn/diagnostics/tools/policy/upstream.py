@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from pyovn.catalogue.upstream import Difference
 from pyovn.diagnostics.model.database.fetch import Fetch
@@ -21,7 +21,6 @@ from pyovn.ovsdb.row import Table, replace
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import FlowIds
 
-T = TypeVar("T", bound=Table)
 OWN_FLOWS = frozenset(flow for difference in Difference for flow in difference.own_flows)
 """The stage names and priorities of the flows that only pyovn's ovn-northd makes."""
 _PRIORITIES = frozenset(priority for _, priority in OWN_FLOWS)
@@ -41,7 +40,7 @@ def without_own_flows(southbound: Fetch, acls: Iterable[nb.ACL]) -> Fetch:
     """A copy of the southbound database without its `own_flows`. Its rows must have all columns."""
     ignored = _ignored_hints(acls)
 
-    def fetch(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+    def fetch[T: Table](table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
         results = southbound(table, conditions, columns)
         if table is not sb.LogicalFlow:
             return results

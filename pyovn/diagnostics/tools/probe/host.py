@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import NamedTuple, Protocol, TypeAlias
+from typing import NamedTuple, Protocol
 
 from pyovn.catalogue.fault import Fault
 from pyovn.diagnostics.model.network.addresses import PortAddress
@@ -17,7 +17,7 @@ class Field(NamedTuple):
     values: frozenset[int]
 
 
-Pattern: TypeAlias = tuple[Field, ...]
+type Pattern = tuple[Field, ...]
 """A frame has a pattern if it has all its fields."""
 
 

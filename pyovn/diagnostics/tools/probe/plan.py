@@ -6,7 +6,7 @@ It refuses every question for which a probe would not be safe.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 from zlib import crc32
 
 from pyovn.catalogue.fault import Fault
@@ -35,7 +35,7 @@ from pyovn.packet.flow import ICMP, TCP, UDP
 SENDING_KINDS = ("", "localport")
 """The types of the ports from which a probe can start."""
 USE_CAPTURE = "--capture instead waits for a packet that you send"
-Trace: TypeAlias = Callable[[Question], list[Question]]
+type Trace = Callable[[Question], list[Question]]
 
 
 class Plan(NamedTuple):

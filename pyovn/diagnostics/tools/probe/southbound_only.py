@@ -7,7 +7,7 @@ and those are recovered from the flows. No other row is known, so an answer name
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from pyovn.catalogue.fault import Fault, lost_if
 from pyovn.core.value import replace
@@ -27,14 +27,13 @@ from pyovn.packet.address import format_mac
 from pyovn.packet.address_objects import as_network
 from pyovn.schemas import nb, sb
 
-T = TypeVar("T", bound=Table)
 ASK_CENTRAL = "ask without --probe on a central node, or add --nb, to get the row and a fix"
 
 
 def fetch_among(rows: Sequence[Table]) -> Fetch:
     """A northbound database that has only these rows."""
 
-    def fetch(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+    def fetch[T: Table](table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
         own = [row for row in rows if isinstance(row, table)]
         return [[row for row in own if _meets(row, condition)] for condition in conditions]
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.catalogue.fix import Fix, is_testable, line_of, notes_of
 from pyovn.catalogue.kinds import Kind
@@ -35,7 +35,7 @@ MAX_SERVERS = 16
 ONLY_THIS_ZONE = "; other traffic was compared only in this zone"
 
 
-Apply: TypeAlias = Callable[[Sequence[Fix], Preview], str]
+type Apply = Callable[[Sequence[Fix], Preview], str]
 """Writes the rows that some commands would cause, and returns the error if there is one."""
 
 

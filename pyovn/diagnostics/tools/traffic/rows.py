@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import Any
 
 from pyovn.diagnostics.model.database.fetch import Fetch
 from pyovn.ovsdb.client.copy import Interest
@@ -13,8 +13,6 @@ from pyovn.ovsdb.operation import Condition
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import FlowIds, PortOptions
-
-T = TypeVar("T", bound=Table)
 
 ACL_STAGES = ("ls_in_acl_eval", "ls_in_acl_after_lb_eval", "ls_out_acl_eval")
 UNSNAT, DNAT, UNDNAT, SNAT = "lr_in_unsnat", "lr_in_dnat", "lr_out_undnat", "lr_out_snat"
@@ -82,7 +80,7 @@ def hint_of(flow: sb.LogicalFlow) -> str:
     return FlowIds.stage_hint(flow.external_ids).zfill(8) if FlowIds.stage_hint in flow.external_ids else ""
 
 
-def grouped(rows: Iterable[T], key: Callable[[T], Any]) -> Mapping[Any, list[T]]:
+def grouped[T: Table](rows: Iterable[T], key: Callable[[T], Any]) -> Mapping[Any, list[T]]:
     groups = defaultdict(list)
     for row in rows:
         groups[key(row)].append(row)
@@ -100,7 +98,7 @@ class Rows:
         self._ports_by_datapath = grouped(self.of(sb.PortBinding), lambda row: row.datapath)
         self._flows = grouped(self.of(sb.LogicalFlow), lambda row: row.logical_datapath or row.logical_dp_group)
 
-    def of(self, table: type[T]) -> list[T]:
+    def of[T: Table](self, table: type[T]) -> list[T]:
         return self._tables.get(table, [])
 
     def name_of(self, datapath: str) -> str:

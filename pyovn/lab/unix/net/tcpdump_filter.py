@@ -84,7 +84,7 @@ def compile_filter(words: Sequence[str]) -> Callable[[bytes], bool]:
     def wanted(data: bytes) -> bool:
         try:
             return test(Seen(data))
-        except (Malformed, IndexError):
+        except Malformed, IndexError:
             return False
 
     return wanted

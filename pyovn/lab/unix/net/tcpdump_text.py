@@ -88,7 +88,7 @@ class Printer:
             return self._format_ethernet(frame, len(data))
         except Malformed as error:
             return f" [|{error.protocol}]"
-        except (IndexError, ValueError, struct.error):
+        except IndexError, ValueError, struct.error:
             return " [|ether]"
 
     def _format_ethernet(self, frame: Ethernet, size: int) -> str:

@@ -62,7 +62,7 @@ def _divide(a: Any, b: Any) -> float:
 def _power(a: Any, b: Any) -> float:
     try:
         return float(number(a) ** number(b))
-    except (OverflowError, ZeroDivisionError, TypeError):
+    except OverflowError, ZeroDivisionError, TypeError:
         raise ValueError("the result of an exponentiation is out of range") from None
 
 

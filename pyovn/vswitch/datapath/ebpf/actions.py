@@ -5,7 +5,7 @@ from __future__ import annotations
 from array import array
 from collections.abc import Mapping, Sequence
 from struct import Struct
-from typing import Any, Final, TypeAlias, final
+from typing import Any, Final, final
 from zlib import crc32
 
 from pyovn.core.caches import clearable_cache
@@ -43,8 +43,8 @@ _WRITABLE = {
 }
 _TAG_TYPE = keys.field("headers.outer_tag.tpid")
 _NAT_KINDS = {"": nat.AS_COMMITTED, "src": nat.SNAT, "dst": nat.DNAT}
-_Masked: TypeAlias = tuple[int, int] | None
-_Subject: TypeAlias = dp.Output | dp.TunnelOutput | MeterState
+type _Masked = tuple[int, int] | None
+type _Subject = dp.Output | dp.TunnelOutput | MeterState
 
 
 class UnsupportedError(Exception):

@@ -19,7 +19,7 @@ from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from itertools import islice
-from typing import Final, TypeAlias, final
+from typing import Final, final
 
 from pyovn.core.coverage import counter
 from pyovn.openflow.message import MeterFlag
@@ -67,7 +67,7 @@ _INNER_TAG: Final = keys.field("headers.inner_tag.tci")
 _FROM_THE_KERNEL = keys.IN_PORT.bits | keys.RECIRC_ID.bits | keys.field("tunnel").bits
 _FOR_THE_SLOW_PATH: Final = frozenset(map(int, (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE, Reason.UPCALL_PROTOCOL)))
 
-MaskedKey: TypeAlias = tuple[bytes, bytes]
+type MaskedKey = tuple[bytes, bytes]
 """A mask as it is stored, and the values of a key under it."""
 
 
@@ -337,7 +337,7 @@ class EbpfDatapath:
                 usages.append(usage)
             try:
                 self._replace_actions(installed, new.metered_actions())
-            except (FullError, UnsupportedError):
+            except FullError, UnsupportedError:
                 continue
             self._installed[new] = self._installed.pop(old)
             installed.megaflow = new

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from typing import Any, TypeAlias, final
+from typing import Any, final
 
 from pyovn.runtime.linux.bpf_loader import SharedArray
 
@@ -17,7 +17,7 @@ REST_S = 5.0
 """The grace period in seconds before a freed array entry is reused. An upcall that refers to an action is dropped if it
 has waited longer.
 """
-UntypedArray: TypeAlias = SharedArray[Any]
+type UntypedArray = SharedArray[Any]
 """A map whose entries contain arrays. These are declared as lists, but are ctypes arrays, which compiled code would
 refuse.
 """

@@ -5,7 +5,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias, final
+from typing import final
 
 from pyovn.core.binary import BytesWriter
 from pyovn.core.caches import clearable_cache
@@ -41,8 +41,8 @@ _BEHIND_MPLS = (ETH_IPV4, ETH_IPV6, ETH_ARP, ETH_RARP, *MPLS_TYPES)
 """The Ethernet types onto which the kernel pushes an MPLS label."""
 MAX_LENGTH = 0xFFF0
 
-_Slots: TypeAlias = tuple[tuple[int, int, int], ...]
-_Masked: TypeAlias = tuple[int, int] | None
+type _Slots = tuple[tuple[int, int, int], ...]
+type _Masked = tuple[int, int] | None
 
 
 class Unsupported(Exception):

@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain, compress
-from typing import TypeVar
 
 from pyovn.openflow.message import CtFlush
 from pyovn.packet import slot
@@ -33,7 +32,6 @@ _TCP_STATES: dict[int, str] = {
 }  # fmt: skip
 AT_ONCE = 256
 """The number of connections that are read or deleted before yielding to the event loop."""
-_Item = TypeVar("_Item")
 
 
 @dataclass(eq=False)
@@ -162,7 +160,7 @@ class UserspaceConnections:
         self._tracker.policies = {zone: timeouts_of(policy) for zone, policy in policies.items()}
 
 
-def _slices(items: list[_Item], size: int = AT_ONCE) -> Iterator[list[_Item]]:
+def _slices[Item](items: list[Item], size: int = AT_ONCE) -> Iterator[list[Item]]:
     return (items[at : at + size] for at in range(0, len(items), size))
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from ipaddress import IPv4Network, IPv6Network
-from typing import TypeAlias
 
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.model.database.fetch import present
@@ -21,7 +20,7 @@ from pyovn.packet.address_objects import as_network
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
-Subnet: TypeAlias = IPv4Network | IPv6Network
+type Subnet = IPv4Network | IPv6Network
 
 
 def subnet_of(address: str) -> Subnet:
