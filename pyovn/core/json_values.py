@@ -19,6 +19,7 @@ class _ScannerSettings:
     """The scanner's settings for numbers and objects, as in `json.loads`."""
 
     strict = True
+    array_hook = None
     object_hook = None
     object_pairs_hook = None
     parse_float = float
