@@ -8,7 +8,6 @@ from tests.histories.seeds import seeds
 pytestmark = pytest.mark.long
 
 
-@pytest.mark.essential(step=8)
 @pytest.mark.parametrize("seed", seeds(8))
 def test_connections_survive_and_no_stale_entry_remains(seed):
     HISTORIES.check(seed)

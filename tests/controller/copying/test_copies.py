@@ -13,7 +13,7 @@ from pyovn.vswitch.sessions import dispatch
 from tests.controller.copying.traffic import COPY, LASTING_S, NO_COPY, VIP, Traffic
 from tests.controller.gateway.site import FAILOVER, INBOUND, OUT, Site
 
-pytestmark = pytest.mark.ci_only
+pytestmark = pytest.mark.long
 
 THREE_GATEWAYS = ("c1", "gw1", "gw2", "gw3")
 
@@ -35,6 +35,7 @@ def state(site, host):
     return json.loads(site.net.must(host, "ovn-appctl -t ovn-controller gateway-status"))
 
 
+@pytest.mark.essential
 def test_connections_survive_a_drain_without_any_setting():
     site, traffic, pairs = with_connections()
     site.net.must("gw1", "pyovn drain")
@@ -52,6 +53,7 @@ def test_with_the_setting_off_a_move_breaks_connections():
     assert traffic.survivors(pairs) == []
 
 
+@pytest.mark.essential
 def test_standby_has_the_same_entries_and_ends_them_with_their_originals():
     _, traffic, pairs = with_connections(COPY)
     assert len(traffic.established("gw1")) >= len(pairs)
@@ -91,6 +93,7 @@ def test_short_connections_are_not_copied():
         assert state(site, "gw2")["copying"]["copies"] == before
 
 
+@pytest.mark.essential
 @pytest.mark.parametrize("event", ["drain", "uplink", "priority"])
 def test_connections_survive_a_move_and_the_way_back(event):
     site, traffic, pairs = with_connections(COPY, FAILOVER)
@@ -121,6 +124,7 @@ def test_idle_connection_outlasts_the_lease_before_and_after_a_power_loss():
     assert traffic.survivors(off_gw1(pairs)) == off_gw1(pairs)
 
 
+@pytest.mark.essential
 def test_rebooted_gateway_returns_only_with_the_copies():
     site, traffic, pairs = with_connections(COPY)
     pairs = off_gw1(pairs)
@@ -149,6 +153,7 @@ def test_gateway_that_was_cut_off_drops_its_outdated_connections_and_gets_the_ne
     assert traffic.survivors([new]) == [new]
 
 
+@pytest.mark.essential
 def test_resets_pass_after_a_move():
     site, traffic, pairs = with_connections(COPY)
     site.net.must("gw1", "pyovn drain")
@@ -211,6 +216,7 @@ def test_gateway_does_not_wait_for_one_without_the_setting():
     assert site.net.now - began < 2
 
 
+@pytest.mark.essential
 def test_setting_does_nothing_on_a_host_that_is_no_gateway():
     site = Site(COPY)
     site.set(COPY, "c1")
@@ -241,6 +247,7 @@ def test_removed_backend_is_not_revived():
     assert not any("172.16.0.50" in line for line in traffic.established("gw2"))
 
 
+@pytest.mark.essential
 def test_guests_and_the_provider_network_cannot_reach_the_stream():
     site, traffic, _ = with_connections(COPY, far="gw2")
     before = site.net.must("gw2", "ovn-appctl -t ovn-controller debug/packets")

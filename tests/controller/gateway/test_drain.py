@@ -8,11 +8,12 @@ from pyovn.lab import Failed
 from tests.controller.copying.traffic import Traffic
 from tests.controller.gateway.site import COPY, DRAIN, EAST_WEST, HAIRPIN, INBOUND, OUT, OWN_OUT, Site
 
-pytestmark = pytest.mark.ci_only
+pytestmark = pytest.mark.long
 
 MOVE_S = 0.2
 
 
+@pytest.mark.essential
 def test_drain_needs_no_other_setting_and_lasts_through_a_reboot():
     site = Site()
     net = site.net
@@ -41,6 +42,7 @@ def test_standby_does_not_take_a_port_back_if_the_claim_overtakes_the_end_of_the
     assert site.holder() == "gw2"
 
 
+@pytest.mark.essential
 def test_drained_gateway_keeps_its_chassis_and_stays_drained_even_without_it():
     site = Site()
     site.net.must("gw1", "pyovn drain")
@@ -54,6 +56,7 @@ def test_drained_gateway_keeps_its_chassis_and_stays_drained_even_without_it():
     assert site.holder() == "gw2"
 
 
+@pytest.mark.essential
 @pytest.mark.parametrize("end", ["time limit", "restart"])
 def test_handover_for_a_restart_ends_by_itself(end):
     site = Site(COPY)
@@ -131,6 +134,7 @@ def test_gateways_that_each_see_an_outdated_signal_do_not_fight_without_a_pause(
     assert site.claims() == before
 
 
+@pytest.mark.essential
 def test_of_two_simultaneous_drains_only_one_succeeds():
     site = Site()
     site.add_second_router("gw2", "gw1")
@@ -138,6 +142,7 @@ def test_of_two_simultaneous_drains_only_one_succeeds():
     assert site.holder() == site.holder("cr-r2-pub")
 
 
+@pytest.mark.essential
 def test_drain_names_the_ports_that_have_no_standby():
     site = Site()
     site.add_second_router("gw1")
@@ -208,6 +213,7 @@ def test_undrain_says_if_an_uplink_is_still_down():
     assert site.holder() == "gw2"
 
 
+@pytest.mark.essential
 def test_bad_command_lines_and_a_stopped_controller_change_nothing():
     site = Site()
     site.net.stop("gw1", "ovn-controller")

@@ -26,7 +26,7 @@ from tests.controller.gateway.site import (
     Site,
 )
 
-pytestmark = pytest.mark.ci_only
+pytestmark = pytest.mark.long
 
 THREE_GATEWAYS = ("c1", "gw1", "gw2", "gw3")
 MOVE_S = 0.2
@@ -50,6 +50,7 @@ def test_no_frame_crosses_a_card_that_is_down():
     assert (card.sent.packets, card.received.packets) == counted
 
 
+@pytest.mark.essential
 def test_router_leaves_a_failed_uplink_and_returns_when_it_is_stable():
     site = Site()
     *outward, east_west = site.lost(3, lambda: site.link("down", "gw1"), OUT, OWN_OUT, INBOUND, EAST_WEST)
@@ -83,6 +84,7 @@ def test_two_hosts_are_enough():
     assert site.holder() == "gw2"
 
 
+@pytest.mark.essential
 def test_failover_needs_no_southbound_database():
     site = Site()
     site.net.cable("c1", "down")
@@ -90,6 +92,7 @@ def test_failover_needs_no_southbound_database():
     assert max(site.lost(3, lambda: site.link("down", "gw1"), OWN_OUT, INBOUND)) <= FAILOVER_S
 
 
+@pytest.mark.essential
 def test_blip_moves_nothing_but_repeated_blips_do():
     site = Site()
     before = site.claims()
@@ -143,6 +146,7 @@ def test_router_of_a_healthy_network_stays():
     assert (site.holder(), site.holder("cr-r2-pub")) == ("gw2", "gw1")
 
 
+@pytest.mark.essential
 def test_router_without_a_living_standby_keeps_no_other_on_a_dead_uplink():
     site = Site(hosts=THREE_GATEWAYS)
     site.nbctl("lrp-del-gateway-chassis r1-outside gw3")
@@ -217,6 +221,7 @@ def test_router_stays_moved_through_a_restart_of_a_controller(host):
     assert site.holder() == "gw2"
 
 
+@pytest.mark.essential
 def test_handover_is_stored_in_the_format_of_26_3_13():
     site = Site()
     site.link("down", "gw1")
@@ -225,6 +230,7 @@ def test_handover_is_stored_in_the_format_of_26_3_13():
     assert json.loads(stored) == '{"gw1":[[3052076454,443595270]]}'
 
 
+@pytest.mark.essential
 def test_successor_that_is_busy_with_the_takeover_keeps_the_router():
     site = Site()
     standby = site.net.nodes["gw2"].ovn_controller
@@ -253,6 +259,7 @@ def test_gateway_does_not_take_its_own_pause_for_the_successors_silence():
     assert site.claims() == before
 
 
+@pytest.mark.essential
 def test_gateway_without_a_bridge_mapping_leaves_the_router_to_its_standby():
     site = Site()
     mappings = site.net.host_setting("gw1", "ovn-bridge-mappings")
@@ -426,6 +433,7 @@ def test_probe_finds_an_uplink_that_keeps_its_carrier(next_hop):
     assert site.holder() == "gw1"
 
 
+@pytest.mark.essential
 def test_next_hop_of_the_default_route_is_probed_without_a_setting():
     site = Site()
     assert max(site.lost(6, lambda: site.silence("gw1"), OUT, INBOUND)) <= 3.7
@@ -451,6 +459,7 @@ def test_next_hop_that_is_a_vm_on_the_gateway_moves_nothing():
     assert site.claims() == claims
 
 
+@pytest.mark.essential
 def test_next_hop_that_is_dead_for_all_moves_nothing():
     site = Site(PROBE)
     before = site.claims()
@@ -479,6 +488,7 @@ def test_standby_that_does_not_probe_is_not_known_to_be_better():
     assert site.holder() == "gw1"
 
 
+@pytest.mark.essential
 def test_probes_use_no_address_and_leave_no_trace():
     site = Site(*OFF)
     site.net.must("outside", "ip addr add 2001:db8::1/64 dev eth0")
@@ -544,6 +554,7 @@ def test_standby_that_is_cut_off_does_not_keep_the_inbound_traffic(delay_s):
     assert site.lost(1, None, SECOND_INBOUND) == [0]
 
 
+@pytest.mark.essential
 @pytest.mark.parametrize("has_database", [True, False])
 def test_gateway_that_has_slept_through_a_takeover_announces_its_router(has_database):
     site = Site(*OFF, hosts=("c1", "c2", "gw1", "gw2"), far="c2", db1="c2")
@@ -562,6 +573,7 @@ def test_gateway_that_has_slept_through_a_takeover_announces_its_router(has_data
     assert site.lost(1, None, INBOUND) == [0]
 
 
+@pytest.mark.essential
 def test_problems_names_the_settings_that_only_some_gateways_have():
     site = Site()
     for setting in (FAILOVER, COPY, PROBE):
