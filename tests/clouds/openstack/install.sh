@@ -7,6 +7,7 @@ sh tests/integration/system.sh --unpack mariadb-server-core mariadb-server maria
 # Neutron's agent needs it for the namespaces of the metadata service.
 sh tests/integration/system.sh iptables
 cmp -s $requirements .venv/openstack/requirements.txt && exit
-.venv/bin/python -m venv --clear --without-pip .venv/openstack
+# OpenStack runs on the distribution's Python, as it does in a cloud.
+/usr/bin/python3 -m venv --clear --without-pip .venv/openstack
 .venv/bin/python -m pip --python .venv/openstack/bin/python install -q --disable-pip-version-check -r $requirements
 cp $requirements .venv/openstack

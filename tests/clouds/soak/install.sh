@@ -13,6 +13,8 @@ git cat-file -e "$1^{commit}" 2>/dev/null || { echo "git does not have the commi
 sources=$(mktemp -d)
 trap 'rm -rf "$sources"' EXIT
 git archive "$1" | tar -x -C "$sources"
-.venv/bin/python -m venv --clear --without-pip "$target"
+# Releases up to 26.3.12 do not run on Python 3.15, so this uses the distribution's Python.
+[ $PYOVN_COMPILED = 0 ] || sh tests/integration/system.sh python3-dev
+/usr/bin/python3 -m venv --clear --without-pip "$target"
 .venv/bin/python -m pip --python "$target/bin/python" install -q --disable-pip-version-check "$sources"
 echo "compiled=$PYOVN_COMPILED" >"$target/.installed"
