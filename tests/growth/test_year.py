@@ -50,7 +50,7 @@ OWNERS = {
     "DatapathKeys._resting": Allowance("the last 500 freed keys rest", extra=100 * KB),
     "Ofproto.recirc_points": Allowance("unused ids are looked for only when there are 100", extra=100 * KB),
     "Connection._recent": Allowance(
-        "it fills with 256 requests for errors to quote, then starts again", extra=300 * KB
+        "it keeps up to 256 requests, which an error may quote", extra=300 * KB
     ),
     "Connection._earlier": Allowance("it has the 256 requests before those", extra=300 * KB),
     "RecircPoint.origin": Allowance("it belongs to those unused ids", extra=100 * KB),
