@@ -124,7 +124,7 @@ unpack-bundle: $(BUNDLE)  ## Unpack the compiled bundle into build/bundle
 	tar -C build/bundle -xf $(BUNDLE)
 	@find build/bundle -name '*__mypyc.*.so' -path '*/site-packages/pyovn/*' | grep -q . || { echo "make: $(BUNDLE) is not compiled; delete it" >&2; exit 1; }
 
-$(BUNDLE): setup.py release/bundle.py launchers/bundled.sh $(shell find pyovn -type f ! -name '*.so' ! -name '*.pyc' 2>/dev/null)
+$(BUNDLE): setup.py .python-version release/bundle.py release/installation.py launchers/bundled.sh $(shell find pyovn -type f ! -name '*.so' ! -name '*.pyc' 2>/dev/null)
 	$(PYTHON) release/bundle.py dist
 
 # Real cloud software on real daemons, as root: CLOUDS=openstack chooses one. OVNKUBE is the directory with the programs of ovn-kubernetes.
@@ -153,13 +153,13 @@ test-previous: $(VENV)/.developing system  ## Compare with the previous release,
 	    tests/integration/test_gateway_upgrade.py tests/integration/test_gateway_uplinks.py \
 	    tests/integration/test_gateway_copies.py -k earlier_release
 
-# The Debian package, in dist/. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
+# The Debian package, in dist/. It needs micromamba. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
 deb:  ## Build the Debian package
-	sh debian/build.sh dist
+	PYTHON=$(PYTHON) sh debian/build.sh dist
 
 # The Debian package that has only the command `pyovn`.
 deb-tools:  ## Build the Debian package of the tools alone
-	sh debian/build.sh dist pyovn-tools
+	PYTHON=$(PYTHON) sh debian/build.sh dist pyovn-tools
 
 # An OCI image with the Debian package. BASE= names another base image, and PACKAGE= a package that is already built.
 image:  ## Build the container image
@@ -235,7 +235,7 @@ system-kernels: system
 	@sh tests/integration/system.sh iperf3 conntrack nftables qemu-system-x86 cpio kmod xz-utils
 
 system-clients: system
-	@sh tests/integration/system.sh debootstrap debhelper build-essential python3-dev python3-pip python3-venv qemu-system-x86 cpio kmod xz-utils
+	@sh tests/integration/system.sh debootstrap debhelper build-essential python3-pip qemu-system-x86 cpio kmod xz-utils
 
 # A Python without `ensurepip` (Debian's) gets a virtual environment without pip, and the system's pip installs into it.
 $(VENV)/bin/python:
@@ -254,7 +254,7 @@ $(VENV)/.developing: $(LOCK) pyproject.toml setup.py launchers/launcher.sh | $(V
 # Locks the newest versions that pyproject.toml allows.
 lock:  ## Update the versions of the development tools
 	$(PYTHON) -m venv --clear build/lock
-	build/lock/bin/python -m pip install -q --disable-pip-version-check --upgrade -c debian/requirements.txt -c debian/requirements-compiled.txt -e ".[dev]"
+	build/lock/bin/python -m pip install -q --disable-pip-version-check --upgrade -e ".[dev]"
 	{ echo '# The versions that `make` installs for development. `make lock` writes this file.'; \
 	  build/lock/bin/python -m pip freeze --all --exclude pip --exclude-editable; } >build/lock/versions
 	mv build/lock/versions $(LOCK)

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Build the package from a copy of this checkout, and put it into FOLDER. The version has the commit's time, so that apt
-# can also upgrade between two builds of one version.
+# can also upgrade between two builds of one version. PYTHON names the Python that runs the build.
 #
 #   build.sh FOLDER [pyovn-tools]
 set -eu
@@ -9,23 +9,26 @@ package=${2:-pyovn}
 mkdir -p "$1"
 folder=$(realpath "$1")
 cd "$(dirname "$0")/.."
+export PYTHON="${PYTHON:-python$(cat .python-version)}"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 mkdir "$work/pyovn"
-tar -c --exclude=__pycache__ --exclude='*.so' debian docs launchers pyovn setup.py pyproject.toml LICENSE NOTICE ./*.md \
-    tools/setup.py tools/pyproject.toml tools/LICENSE tools/NOTICE | tar -x -C "$work/pyovn"
-/usr/bin/python3 -B -c 'from pyovn.runtime.commit import commit; print(commit())' >"$work/pyovn/pyovn/commit.txt"
-version=$(/usr/bin/python3 -B -c 'import pyovn; print(pyovn.__version__)')
+tar -c --exclude=__pycache__ --exclude='*.so' debian docs launchers pyovn release setup.py pyproject.toml LICENSE NOTICE ./*.md \
+    .python-version requirements-dev.txt tools/setup.py tools/pyproject.toml tools/LICENSE tools/NOTICE | tar -x -C "$work/pyovn"
+"$PYTHON" -B -c 'from pyovn.runtime.commit import commit; print(commit())' >"$work/pyovn/pyovn/commit.txt"
+version=$("$PYTHON" -B -c 'import pyovn; print(pyovn.__version__)')
 if [ -e .git ]; then
     version=$version+git$(TZ=UTC git log -1 --format=%cd --date=format-local:%Y%m%d.%H%M%S)
     sed -i "s/>  .*/>  $(git log -1 --format=%cD)/" "$work/pyovn/debian/changelog"
 fi
 sed -i "1s/(.*)/($version)/" "$work/pyovn/debian/changelog"
 
+# The name may be a relative path.
+PYTHON=$("$PYTHON" -c 'import sys; print(sys.executable)')
 cd "$work/pyovn"
-# Variables of the calling make, such as PYTHON, would override those of debian/rules.
+# Variables of the calling make would override those of debian/rules.
 unset MAKEFLAGS
-PATH=/usr/sbin:/usr/bin:/sbin:/bin dpkg-buildpackage --build=binary --no-sign
+dpkg-buildpackage --build=binary --no-sign
 rm -f "$folder/$package"_*.deb
 mv "../$package"_*.deb "$folder"

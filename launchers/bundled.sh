@@ -1,5 +1,5 @@
 #!/bin/sh
-# @PROGRAM@ in the bundle. Its path is resolved, so that a daemon keeps loading the modules of its own build after an upgrade.
+# @PROGRAM@, with the Python beside it. The path is resolved, so that a daemon of the bundle keeps loading the modules of its own build after an upgrade.
 self=$(command -p readlink -f "$0")
 build=${self%/bin/*}
 # Python reads these two even with -I.

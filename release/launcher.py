@@ -1,7 +1,7 @@
 """The main module of the tools as one file. Python cannot load an extension module from an archive, so this unpacks the
 archive first.
 
-Old versions of Python must be able to parse this file, so that it can tell their users what it needs.
+Python 3.6 and later must be able to parse this file, so that it can tell their users what it needs.
 """
 
 import contextlib
@@ -26,11 +26,9 @@ def refuse(text):
 
 
 def check_machine(archive):
-    supported = sorted(
-        name.rstrip("/") for name in archive.namelist() if name.startswith("3.") and name.split("/", 1)[1] == ""
-    )
-    if PYTHON not in supported:
-        refuse(f"this file needs Python {supported[0]} to {supported[-1]}, and this is {PYTHON}")
+    python = archive.read("python").decode()
+    if python != PYTHON:
+        refuse(f"this file needs Python {python}, and this is {PYTHON}; run it with python{python}, or use the bundle")
     machine = archive.read("machine").decode()
     if platform.machine() != machine or platform.libc_ver()[0] != "glibc":
         refuse(f"this file needs {machine} Linux with glibc")
@@ -61,11 +59,7 @@ def unpack(archive, parent):
     try:
         for member in archive.infolist():
             path = os.path.join(folder, member.filename)
-            if (
-                member.filename.startswith(("any/", f"{PYTHON}/"))
-                and not member.is_dir()
-                and not is_intact(path, member)
-            ):
+            if member.filename.startswith("packages/") and not member.is_dir() and not is_intact(path, member):
                 write(path, archive.read(member))
     except OSError as error:
         refuse(f"cannot unpack itself into {parent} ({error.strerror}); set XDG_CACHE_HOME to another directory")
@@ -99,7 +93,7 @@ class SourceLoader(importlib.machinery.SourceFileLoader):
     def get_code(self, fullname):
         try:
             return super().get_code(fullname)
-        except EOFError, ImportError, TypeError, ValueError:
+        except (EOFError, ImportError, TypeError, ValueError):
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(importlib.util.cache_from_source(self.path))
             return super().get_code(fullname)
@@ -113,7 +107,7 @@ def import_from(folder):
         return importlib.machinery.FileFinder(path, extensions, (SourceLoader, importlib.machinery.SOURCE_SUFFIXES))
 
     sys.path_hooks.insert(0, find_in)
-    sys.path[:1] = [os.path.join(folder, PYTHON), os.path.join(folder, "any")]
+    sys.path[0] = os.path.join(folder, "packages")
 
 
 def temporary_directory():

@@ -41,10 +41,10 @@ SYSTEM = Layer(
     echo force-unsafe-io >/etc/dpkg/dpkg.cfg.d/unsafe-io
     apt-get update -q
     {APT} systemd dbus python3 iproute2 iputils-ping procps busybox-static
-    {APT} --download-only python3-cryptography python3-yaml openssl
+    {APT} --download-only python3-yaml openssl
     """,
 )
-"""The base layer of every machine, which also has the downloaded dependencies of pyovn's package."""
+"""The base layer of every machine, which also has the downloaded dependencies of the package of 26.3.12."""
 
 UPSTREAM = Layer(
     "upstream",

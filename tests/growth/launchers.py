@@ -9,7 +9,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 INSTALLED = Path(sysconfig.get_path("scripts"))
 LAUNCHERS = ("pip", "bundle")
-"""The Debian package has those of pip."""
+"""The Debian packages have those of the bundle."""
 
 
 def install(kind, folder, programs, module=None):
@@ -19,7 +19,7 @@ def install(kind, folder, programs, module=None):
     """
     (folder / "bin").mkdir(parents=True)
     if kind == "bundle":
-        bundle = runpy.run_path(str(ROOT / "release/bundle.py"))
+        bundle = runpy.run_path(str(ROOT / "release/installation.py"))
         (folder / "bin" / bundle["PYTHON"]).symlink_to(os.path.realpath(sys.executable))
         _link_packages(folder / bundle["PACKAGES"])
         text_of = bundle["bundled_launcher"]

@@ -7,11 +7,9 @@ trap 'echo "FAILED in line $LINENO: $BASH_COMMAND"; ip -br link' ERR
 export OVS_RESOLV_CONF=/dev/null
 modprobe -qa openvswitch veth geneve tun sch_htb
 
-# The package is not installed, so it has no compiled files to delete, and no diversions.
+# The package is not installed, so it has no diversions.
 sed s/#DIVERTED#// debian/pyovn.postrm >/tmp/postrm
-mkdir /tmp/bin
-ln -s /bin/true /tmp/bin/py3clean
-installed() { PATH=/tmp/bin:$(dirname "$PYTHON"):/usr/sbin:/usr/bin "$@"; }
+installed() { PATH=$(dirname "$PYTHON"):/usr/sbin:/usr/bin "$@"; }
 state() { ls /sys/class/net; tc qdisc show dev card | cut -d ' ' -f 2; }
 
 ip netns add admin

@@ -1,5 +1,6 @@
 """The main module of the tools' single file, around a stand-in for the package. tests/release/ tests the real file."""
 
+import ast
 import os
 import platform
 import subprocess
@@ -10,7 +11,7 @@ from pathlib import Path
 import pytest
 
 LAUNCHER = Path(__file__).resolve().parents[2] / "release/launcher.py"
-MODULE = "any/pyovn/programs/pyovn.py"
+MODULE = "packages/pyovn/programs/pyovn.py"
 PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 MACHINE = platform.machine()
 
@@ -21,11 +22,11 @@ def pack(folder, python=PYTHON, machine=MACHINE):
     files = {
         "__main__.py": LAUNCHER.read_text(),
         "name": "tools",
+        "python": python,
         "machine": machine,
         MODULE: "def main():\n    print('answer')\n",
-        f"{python}/empty": "",
     }
-    for name, text in (files | {"any/pyovn/__init__.py": ""}).items():
+    for name, text in (files | {"packages/pyovn/__init__.py": ""}).items():
         (folder / "files" / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / "files" / name).write_text(text)
     zipapp.create_archive(folder / "files", folder / "tools.pyz")
@@ -61,7 +62,12 @@ def test_damaged_cache_is_repaired(tmp_path, pattern, damage):
 
 def test_refusal_does_not_have_the_exit_status_of_no(tmp_path):
     pack(tmp_path, "3.99")
-    assert run(tmp_path) == (2, f"pyovn: this file needs Python 3.99 to 3.99, and this is {PYTHON}\n")
+    advice = "run it with python3.99, or use the bundle"
+    assert run(tmp_path) == (2, f"pyovn: this file needs Python 3.99, and this is {PYTHON}; {advice}\n")
+
+
+def test_launcher_has_only_the_syntax_of_old_pythons():
+    assert ast.parse(LAUNCHER.read_text(), feature_version=(3, 6)).body
 
 
 def test_file_for_another_architecture_is_refused(tmp_path):
