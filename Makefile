@@ -234,8 +234,9 @@ system: | $(VENV)/bin/python
 system-kernels: system
 	@sh tests/integration/system.sh iperf3 conntrack nftables qemu-system-x86 cpio kmod xz-utils
 
+# Debian's Python builds the package of 26.3.12, from which a test upgrades.
 system-clients: system
-	@sh tests/integration/system.sh debootstrap debhelper build-essential python3-pip qemu-system-x86 cpio kmod xz-utils
+	@sh tests/integration/system.sh debootstrap debhelper build-essential python3-dev python3-pip python3-venv qemu-system-x86 cpio kmod xz-utils
 
 # A Python without `ensurepip` (Debian's) gets a virtual environment without pip, and the system's pip installs into it.
 $(VENV)/bin/python:

@@ -26,8 +26,10 @@ def package(tmp_path_factory):
 
 def build(folder, name):
     """Build a Debian package of this checkout; returns its file."""
-    script = Path(__file__).parents[2] / "debian/build.sh"
-    subprocess.run(["sh", script, folder, name], env={**os.environ, "PYOVN_COMPILED": "0"}, check=True)
+    if not shutil.which("micromamba"):
+        pytest.skip("needs micromamba, to build the package")
+    env = os.environ | {"PYOVN_COMPILED": "0", "PYTHON": sys.executable}
+    subprocess.run(["sh", ROOT / "debian/build.sh", folder, name], env=env, check=True)
     return next(folder.glob("*.deb"))
 
 

@@ -2,26 +2,32 @@
 
 import re
 import shutil
+import sys
 
 import pytest
 
 from tests.clients.roots import APT, Layer
-from tests.docs.pages import ROOT
+from tests.docs.pages import ROOT, blocks
 
+INSTALL = "docs/guides/install.md"
+(GET_PYTHON,) = blocks(INSTALL, "Get Python 3.15")
 LAYER = Layer(
     "guides",
     f"""
-    {APT} gcc libc6-dev python3-dev pipx man-db openssl python3-cryptography python3-yaml
+    {APT} gcc libc6-dev pipx man-db openssl
+    export MAMBA_SSL_VERIFY=/opt/ca-certificates.crt; mv /opt/micromamba /usr/local/bin
+    {GET_PYTHON}
     {APT} --download-only ovn-central ovn-host
     echo 'APT::Get::Assume-Yes "true"; APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/unattended
     printf '[global]\\nno-index = true\\nfind-links = /opt/wheels\\n' >/etc/pip.conf
     mkdir /etc/uv; printf 'no-index = true\\nfind-links = ["/opt/wheels"]\\n' >/etc/uv/uv.toml
     python3 -m zipfile -e /opt/wheels/uv-*.whl /tmp/uv; install /tmp/uv/*.data/scripts/uv /usr/bin; rm -r /tmp/uv
     """,
-    "/usr/bin/python3 -m pip download -q --dest wheels pip setuptools wheel uv "
-    "backports.zstd cryptography h11 msgspec PyYAML",
+    f"""
+    cp $(command -v micromamba) /etc/ssl/certs/ca-certificates.crt .
+    {sys.executable} -m pip download -q --dest wheels pip setuptools wheel uv cryptography h11 msgspec PyYAML
+    """,
 )
-INSTALL = "docs/guides/install.md"
 SOURCES = ("pyovn", "launchers", "debian", "tools", "setup.py", "pyproject.toml", "README.md", "LICENSE", "NOTICE")
 
 

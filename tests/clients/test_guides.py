@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+import sys
 
 from pyovn import __version__
 from tests.clients.installation_guides import (
@@ -94,7 +95,7 @@ def test_guide_for_pipx_works(checkout):
 
 
 def test_command_of_the_guide_for_pipx_compiles_the_modules(checkout, tmp_path):
-    download = ("/usr/bin/python3", "-m", "pip", "download", "-q", "--dest", tmp_path / "wheels")
+    download = (sys.executable, "-m", "pip", "download", "-q", "--dest", tmp_path / "wheels")
     subprocess.run([*download, "--constraint", ROOT / "requirements-dev.txt", "mypy", "librt"], check=True)
     shutil.copytree(tmp_path / "wheels", checkout.path("/opt/wheels"), dirs_exist_ok=True)
     with_pipx, _, _ = blocks(INSTALL, "With pipx or uv")

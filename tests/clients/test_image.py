@@ -19,10 +19,10 @@ LAYER = Layer(
     f"""
     {APT} make buildah
     mkdir -p /opt/base/var/cache/apt/archives/partial /opt/base/var/lib/apt; cp -r /var/lib/apt/lists /opt/base/var/lib/apt
-    {APT} --download-only -o Dir::State::status=/dev/null -o Dir::Cache=/opt/base/var/cache/apt python3 python3-cryptography python3-yaml iproute2
+    {APT} --download-only -o Dir::State::status=/dev/null -o Dir::Cache=/opt/base/var/cache/apt iproute2
     """,  # noqa: E501
 )
-"""A layer with make and buildah. It also has apt's files in /opt/base, so that the package's dependencies can be
+"""A layer with make and buildah. It also has apt's files in /opt/base, so that iproute2 can be
 installed on a minimal Debian without network access.
 """
 GUIDE = "docs/guides/image.md"

@@ -1,14 +1,20 @@
 """The Debian package's life cycle under systemd: on a fresh machine, and as a replacement for Debian's packages."""
 
+import os
 import re
+import shutil
+import subprocess
 from pathlib import Path
 
+import pytest
+
 from tests.clients.roots import APT, Layer
-from tests.docs.pages import blocks
+from tests.docs.pages import ROOT, blocks
 
 LAYER = Layer("package", f"{APT} logrotate man-db bash-completion\n{APT} --download-only ovn-central ovn-host")
 
 BACKUP = Path(__file__).parents[2] / "docs/guides/backup.md"
+PACED_PINGS = ROOT / "tests/integration/paced_pings.py"
 DAEMONS = "ovsdb-server ovs-vswitchd ovn-controller ovn-northd ovn-ovsdb-server-nb ovn-ovsdb-server-sb"
 DEPENDANT = """
 mkdir -p dependant/DEBIAN
@@ -70,6 +76,14 @@ COMP_WORDS=(ovn-nbctl lsp-list n) COMP_CWORD=2 COMP_LINE='ovn-nbctl lsp-list n' 
 $(complete -p ovn-nbctl | sed 's/.*-F \\(\\S*\\).*/\\1/') ovn-nbctl n lsp-list || true
 echo ${COMPREPLY[@]}
 """
+LIKE_PIP = """
+cp -a /usr/lib/pyovn /opt
+core=$(echo /opt/pyovn/lib/*/site-packages/pyovn/core)
+sed -i 's,"/var/lib/,"/etc/,' $core/paths.py; rm $core/__pycache__/paths.*
+"""
+"""A script that copies the package's programs to /opt/pyovn. The copy has its databases in /etc, as one by pip has."""
+ON_DEBIANS_PYTHON = "57d73366"
+"""The commit of 26.3.12, the last release whose package used Debian's Python."""
 
 
 def processes(machine):
@@ -187,7 +201,7 @@ def test_package_is_installed_upgraded_rebooted_and_removed(machine):
     machine.sh("systemctl start openvswitch-ipsec; ovs-ctl status-ovs-ipsec")
 
     before = processes(machine)
-    machine.write("/root/paced_pings.py", (Path(__file__).parents[1] / "integration/paced_pings.py").read_text())
+    machine.write("/root/paced_pings.py", PACED_PINGS.read_text())
     assert machine.sh(UPGRADE).startswith("0 of ")
     assert not before & processes(machine)
 
@@ -202,6 +216,38 @@ def test_package_is_installed_upgraded_rebooted_and_removed(machine):
     )
     machine.join()
     assert "vm1" in machine.sh("ovs-vsctl list-ports br-int")
+    machine.until(PING)
+
+
+@pytest.fixture
+def package_on_debians_python(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("earlier")
+    archive = subprocess.run(["git", "-C", ROOT, "archive", ON_DEBIANS_PYTHON], capture_output=True)
+    if archive.returncode:
+        pytest.skip(f"git does not have the commit {ON_DEBIANS_PYTHON}")
+    subprocess.run(["tar", "-x"], input=archive.stdout, cwd=folder, check=True)
+    subprocess.run(["sh", "debian/build.sh", "dist"], cwd=folder, env=os.environ | {"PYOVN_COMPILED": "0"}, check=True)
+    return next(folder.glob("dist/*.deb"))
+
+
+def test_package_on_debians_python_is_upgraded_under_traffic(machine, package_on_debians_python):
+    shutil.copy(package_on_debians_python, machine.path("/root/earlier.deb"))
+    machine.sh(f"{APT} ./earlier.deb")
+    machine.follow("A host")
+    machine.sh(f"{PORTS}{VMS}")
+    machine.until(PING)
+    before = processes(machine)
+
+    machine.copy_package()
+    machine.write("/root/paced_pings.py", PACED_PINGS.read_text())
+    assert machine.sh(UPGRADE).startswith("0 of ")
+    assert not before & processes(machine)
+    assert machine.sh("find /usr/lib/pyovn -name 'python3.11'") == ""
+    assert "Traceback" not in machine.sh("journalctl; cat /var/log/ovn/*.log /var/log/openvswitch/*.log")
+
+    machine.sh("apt-get purge -y python3 python3.11-minimal")
+    machine.reboot()
+    machine.sh(VMS)
     machine.until(PING)
 
 
@@ -269,8 +315,7 @@ def test_debian_package_takes_over_the_databases_of_a_pip_installation(machine):
     machine.install()
     machine.sh(f"""
         systemctl stop openvswitch-switch
-        cp -a /usr/lib/pyovn /opt; sed -i s,/usr/lib/pyovn,/opt/pyovn, /opt/pyovn/bin/ovsdb-* /opt/pyovn/bin/ovn-northd
-        sed -i 's,"/var/lib/,"/etc/,' /opt/pyovn/lib/*/site-packages/pyovn/core/paths.py
+        {LIKE_PIP}
         apt-get purge -y pyovn
         PATH=/opt/pyovn/bin:$PATH
         ovn-ctl --enable start_northd
@@ -296,10 +341,10 @@ WantedBy=multi-user.target
 
 def test_package_restarts_the_daemons_of_a_pip_installation(machine):
     machine.install()
-    machine.sh("""
-        cp -a /usr/lib/pyovn /opt; apt-get purge -y pyovn; rm /var/lib/openvswitch/conf.db
-        sed -i s,/usr/lib/pyovn,/opt/pyovn, /opt/pyovn/bin/ov*; ln -s /opt/pyovn/bin/ov* /usr/local/bin
-        sed -i 's,"/var/lib/,"/etc/,' /opt/pyovn/lib/*/site-packages/pyovn/core/paths.py
+    machine.sh(f"""
+        {LIKE_PIP}
+        apt-get purge -y pyovn; rm /var/lib/openvswitch/conf.db
+        ln -s /opt/pyovn/bin/ov* /usr/local/bin
     """)
     starts = {
         "openvswitch-switch": "ovs-ctl start",

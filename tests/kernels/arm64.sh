@@ -21,7 +21,7 @@ trap 'rm -rf "$work"' EXIT
 if [ ! -e "$root/ready" ]; then
     rm -rf "$root"
     debootstrap --arch=arm64 --foreign --variant=minbase \
-        --include=python3-pip,make,binutils,iproute2,iputils-ping,kmod,busybox-static,linux-image-arm64 bookworm "$root" >/dev/null
+        --include=make,binutils,iproute2,iputils-ping,kmod,busybox-static,linux-image-arm64 bookworm "$root" >/dev/null
     # In a container, debootstrap makes this a link.
     [ ! -L "$root/proc" ] || { rm "$root/proc"; mkdir "$root/proc"; }
     for package in "$packages"/*.deb; do
@@ -45,8 +45,11 @@ unshare --map-root-user --mount sh -ec '
     mount --rbind /proc "$1/proc"
     mount --rbind /dev "$1/dev"
     mount --bind "$2" "$1/source"
-    chroot "$1" /usr/bin/env HOME=/root PATH=/usr/bin:/opt/micromamba/bin PYOVN_COMPILED=0 make -C /source bundle tools-file PYTHON=python3
-' - "$root" "$work/source"
+    inside="/usr/bin/env HOME=/root PATH=/usr/bin:/opt/micromamba/bin PYOVN_COMPILED=0"
+    [ -x "$1/opt/python$3/bin/python$3" ] ||
+        chroot "$1" $inside micromamba create --quiet --yes --prefix "/opt/python$3" --override-channels --channel conda-forge "python=$3" pip
+    chroot "$1" $inside make -C /source bundle tools-file PYTHON="/opt/python$3/bin/python$3"
+' - "$root" "$work/source" "$(cat .python-version)"
 
 mkdir "$work/files"
 tar -C "$work/files" -xf "$work"/source/dist/pyovn-bundle-*-aarch64.tar.gz

@@ -14,7 +14,7 @@ echo "The bundle runs the lab:"
 has '^12 of 12 pairs' pyovn lab -c pingall
 
 echo "The single file answers a question:"
-has '^yes: ' python3 "$here/tools.pyz" why --nb="$(pyovn sample openstack)" web1 db1 tcp/5432
+has '^yes: ' "$here"/pyovn/current/bin/python3.* -S "$here/tools.pyz" why --nb="$(pyovn sample openstack)" web1 db1 tcp/5432
 
 echo "The bundle's switch forwards on the kernel module:"
 modprobe -a openvswitch veth

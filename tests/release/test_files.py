@@ -14,7 +14,9 @@ from tests.waiting import eventually
 ROOT = Path(__file__).resolve().parents[2]
 DIST = Path(os.environ.get("PYOVN_DIST", ROOT / "dist")).resolve()
 IS_COMPILED = os.environ.get("PYOVN_COMPILED") != "0"
-PYTHON = "/usr/bin/python3"
+PYTHON = sys.executable
+WITH_PYTHON = {"PATH": f"{Path(PYTHON).parent}:/usr/bin:/bin"}
+"""The environment in which the first line of the single file finds this Python."""
 FOR_HOSTS = "pyovn-*-linux_*.whl"
 BUNDLE = "pyovn-bundle-*.tar.gz"
 COMPONENTS = "pyovn-bundle-*-components.txt"
@@ -30,6 +32,7 @@ FILES = (
     BUNDLE,
     COMPONENTS,
 )
+WITH_OWN_PYTHON = (BUNDLE, "pyovn_[0-9]*.deb", "pyovn-tools_*.deb")
 FRAME = (
     "eth(src=02:00:00:00:00:01,dst=02:00:00:00:00:02),eth_type(0x0800),ipv4(src=10.0.0.1,dst=10.0.0.2,proto=17),"
     "udp(src=1,dst=2)"
@@ -75,13 +78,7 @@ def install(run, tmp_path, package):
         return tmp_path / "pyovn/current/bin"
     if package.suffix == ".deb":
         run("dpkg-deb", "--extract", package, "root")
-        # The package's interpreter is a relative link to the system's.
-        (tmp_path / "root/usr/bin" / Path(PYTHON).resolve().name).symlink_to(PYTHON)
-        prefix = "/usr/lib/" + package.name.partition("_")[0]
-        programs = Path(f"{tmp_path}/root{prefix}/bin")
-        for script in (each for each in programs.iterdir() if not each.is_symlink()):
-            script.write_text(script.read_text().replace(f"#!{prefix}/bin", f"#!{programs}"))
-        return programs
+        return tmp_path / "root/usr/lib" / package.name.partition("_")[0] / "bin"
     return install_with_pip(run, tmp_path, package)
 
 
@@ -160,26 +157,27 @@ def test_installation_from_a_git_url_explains_a_drop_and_knows_its_commit(run, t
 
 def test_one_file_needs_no_installed_library_and_unpacks_itself_once(run, tmp_path):
     assert explains_a_drop(run, PYTHON, "-S", file("*.pyz"))
-    assert run(file("*.pyz"), "--version").startswith("pyovn")
+    assert run(file("*.pyz"), "--version", **WITH_PYTHON).startswith("pyovn")
     assert "hosts_examined" in run(PYTHON, "-S", file("*.pyz"), "help", "json")
     cache = tmp_path / "cache/pyovn"
     assert cache.stat().st_mode & 0o777 == 0o700 and len(list(cache.iterdir())) == 1
 
 
-def test_one_file_has_msgspec_for_each_python_that_the_manual_names():
-    first, last = re.search(
-        r"as one file .* Python 3\.(\d+) to 3\.(\d+)", (ROOT / "docs/guides/install.md").read_text()
-    ).groups()
-    with zipfile.ZipFile(file("*.pyz")) as archive:
-        found = re.findall(r"^3\.(\d+)/msgspec/_core\.cpython-3\1-", "\n".join(archive.namelist()), re.M)
-    assert sorted(map(int, found)) == list(range(int(first), int(last) + 1))
+def test_one_file_tells_the_older_python_of_the_system_what_it_needs(run):
+    needed = (ROOT / ".python-version").read_text().strip()
+    present = run("python3", "-c", "import sysconfig; print(sysconfig.get_python_version())").strip()
+    if present == needed:
+        pytest.skip(f"the system has Python {needed}")
+    message, status = run("sh", "-c", '"$0" --version 2>&1; echo $?', file("*.pyz")).splitlines()
+    assert message.startswith(f"pyovn: this file needs Python {needed}, and this is {present};")
+    assert status == "2"
 
 
 def test_one_file_does_not_use_a_cache_that_others_can_write(run, tmp_path):
     for name in ("cache/pyovn", "temporary"):
         (tmp_path / name).mkdir(parents=True)
     (tmp_path / "cache/pyovn").chmod(0o777)
-    assert explains_a_drop(run, file("*.pyz"), TMPDIR=str(tmp_path / "temporary"))
+    assert explains_a_drop(run, file("*.pyz"), TMPDIR=str(tmp_path / "temporary"), **WITH_PYTHON)
     assert not any((tmp_path / "cache/pyovn").iterdir())
     eventually(lambda: not any((tmp_path / "temporary").iterdir()))
 
@@ -210,9 +208,20 @@ def test_bundle_ignores_the_variables_of_python(run, tmp_path):
     assert "replaced" in run(programs / "pyovn", "replace", f"--prefix={tmp_path}/upstream", "ovn-controller", **env)
 
 
-def test_bundle_has_every_library_that_pyovn_imports(run, tmp_path):
-    (python,) = install(run, tmp_path, file(BUNDLE)).glob("python3*")
+@pytest.mark.parametrize("pattern", WITH_OWN_PYTHON)
+def test_own_python_has_every_library_that_pyovn_imports(run, tmp_path, pattern):
+    (python,) = install(run, tmp_path, file(pattern)).glob("python3.*")
     sources = "".join(path.read_text() for path in (ROOT / "pyovn").rglob("*.py"))
     imported = set(re.findall(r"^ *(?:import|from) (\w+)", sources, re.M)) & sys.stdlib_module_names
-    libraries = "backports.zstd, cryptography.x509, h11, msgspec, yaml"
-    run(python, "-I", "-c", f"import {libraries}, {', '.join(imported - {'readline'})}")
+    libraries = ["compression.zstd", "h11", "msgspec", "yaml"]
+    if "tools" not in pattern:
+        libraries.append("cryptography.x509")
+    run(python, "-I", "-c", f"import {', '.join([*libraries, *imported])}")
+
+
+@pytest.mark.parametrize("pattern", WITH_OWN_PYTHON[1:])
+def test_debian_package_has_the_license_of_each_component(run, tmp_path, pattern):
+    licenses = install(run, tmp_path, file(pattern)).with_name("licenses")
+    _, *components = map(str.split, (licenses / "COMPONENTS").read_text().splitlines())
+    assert {"python", "openssl", "msgspec"} <= {name for name, *_ in components}
+    assert [name for name, *_ in components if not any((licenses / name).iterdir())] == []
