@@ -83,16 +83,16 @@ def _is_escaped(buffer: bytearray, position: int) -> bool:
     return (position - before) % 2 == 0
 
 
-def _braces(text: bytes, in_string: bool) -> tuple[bytes, bool]:
-    """Return the braces outside strings, and whether the text ends within a string.
+def marks_outside_strings(text: bytes, in_string: bool, other_bytes: bytes) -> tuple[bytes, bool]:
+    """Return the bytes outside strings, without `other_bytes`, and whether the text ends within a string.
 
-    The text must not end within an escape sequence.
+    The text must not begin within an escape sequence.
     """
     if b"\\" in text:
         text = text.replace(b"\\\\", b"").replace(b'\\"', b"")
     # Remove adjacent quotes, so that the split yields few parts. They are either an empty string or the gap between two
-    # strings, so no brace changes sides.
-    marks = text.translate(None, _NO_MARKS)
+    # strings, so no mark changes sides.
+    marks = text.translate(None, other_bytes)
     parts = (b'"' + marks if in_string else marks).replace(b'""', b"").split(b'"')
     return b"".join(parts[::2]), len(parts) % 2 == 0
 
@@ -257,7 +257,7 @@ class Framer:
         text = bytes(memoryview(self._buffer)[self._scanned : self._scanned + GLANCE])
         if text.endswith(b"\\"):
             return False
-        braces, in_string = _braces(text, self._in_string)
+        braces, in_string = marks_outside_strings(text, self._in_string, _NO_MARKS)
         for _ in range(USUAL_DEPTH):
             braces = braces.replace(b"{}", b"")
         closing = braces.count(b"}")

@@ -472,6 +472,7 @@ class Server(ServerState):
     def _frame(self, session: Session, data: bytes) -> None:
         """Split input into messages, and answer them. Only probes overtake requests that are already waiting."""
         session.framer.largest = largest_request(session)
+        session.nesting.check(data)
         frames = session.framer.take(data)
         if not session.frames:
             session.frames.extend(frames)

@@ -13,6 +13,7 @@ from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.engine.history import History, NetChanges, add_to
 from pyovn.ovsdb.protocol import traffic
 from pyovn.ovsdb.protocol.jsonrpc import Framer, Reply
+from pyovn.ovsdb.protocol.nesting import Nesting
 from pyovn.ovsdb.serving.monitor import CommitCache, View, unique_changes
 from pyovn.ovsdb.serving.rbac import ANYBODY, Actor
 
@@ -99,6 +100,7 @@ class Session:
     read_only: bool = False
     actor: Actor = ANYBODY
     framer: Framer = field(default_factory=lambda: Framer(LARGEST_REQUEST))
+    nesting: Nesting = field(default_factory=Nesting)
     frames: deque[bytes | Any] = field(default_factory=deque)
     watches: dict[bytes, Watch] = field(default_factory=dict)
     parked: list[Parked] = field(default_factory=list)
