@@ -1,4 +1,4 @@
-"""Measure the tables of docs/reference/benchmarks.md beside their peers, on one commit and in several rounds.
+"""Measure the tables of docs/reference/measurements.md beside their peers, on one commit and in several rounds.
 
     PYOVN_REFERENCE=DIRECTORY python bench/headline.py [--write] [--rounds N] [--small] [TABLE ...]
 
@@ -27,7 +27,7 @@ from support.forwarding.report import number
 from pyovn import __version__
 
 ROOT = Path(__file__).resolve().parent.parent
-PAGE = ROOT / "docs/reference/benchmarks.md"
+PAGE = ROOT / "docs/reference/measurements.md"
 README = ROOT / "README.md"
 MIN_ROUNDS = 3
 MAX_BUSY_CORES = 0.2

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.upstream.results import CLASSES, Outcome
 
-MANUAL = Path(__file__).parents[2] / "docs/reference/test-results.md"
+MANUAL = Path(__file__).parents[2] / "docs/reference/measurements.md"
 RESULTS = Path(__file__).with_name("RESULTS.md")
 UNEXAMINED = "not examined"
 HEADINGS = ("File", "Passed / run", *(name.capitalize() for name in (*CLASSES, UNEXAMINED)), "Skipped", "Not run yet")
