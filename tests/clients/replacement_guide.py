@@ -8,12 +8,12 @@ SCHEMA_VERSIONS = "for db in nb sb; do ovsdb-client get-schema-version unix:/run
 SERVERS = ("ovsdb-server", "ovnnb_db", "ovnsb_db")
 
 
-def follow(machine, *headings, page=GUIDE):
+def follow(machine, *headings):
     def run(step):
         script = f"PATH=$PATH:/opt/pyovn/bin; {step.command}"
         return machine.sh(script) if step.shown is None else machine.run(f"exec 2>&1; {script}").stdout
 
-    return play(run, page, *headings)
+    return play(run, GUIDE, *headings)
 
 
 def refusal(machine, words):

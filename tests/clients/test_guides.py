@@ -18,7 +18,7 @@ __all__ = ["checkout"]
 
 BACKUP = "docs/guides/backup.md"
 UPGRADE = "docs/guides/upgrade.md"
-MIGRATE = "docs/guides/migrate-package.md"
+MIGRATE = "docs/guides/migrate.md"
 COMPILATION_S = 1800
 SWITCH = "ovn-nbctl get Logical_Switch sw0 _uuid"
 PROCESSES = "systemctl show --value --property=MainPID ovs-vswitchd ovn-controller ovn-northd ovn-ovsdb-server-nb"
@@ -117,10 +117,10 @@ def test_a_central_node_migrates_from_debians_ovn_and_back(checkout):
     checkout.sh(f"{APT} ovn-central ovn-host")
     checkout.until("ovn-nbctl --may-exist --wait=sb --timeout=5 ls-add sw0")
     uuid = checkout.sh(SWITCH)
-    follow(checkout, MIGRATE, "Before you start", "From OVN to pyovn")
+    follow(checkout, MIGRATE, "Replace all packages at once")
     assert "pyovn" in checkout.sh("ovn-appctl -t ovn-northd version")
     checkout.sh("ovn-nbctl --wait=sb lsp-add sw0 vm1; ovs-appctl exit --cleanup")
 
-    assert "port vm1" in follow(checkout, MIGRATE, "From pyovn back to OVN")
+    assert "port vm1" in follow(checkout, MIGRATE, "Return to Debian's packages")
     checkout.until("ovn-nbctl --may-exist --wait=sb --timeout=5 lsp-add sw0 vm2")
     assert ("pyovn" in checkout.sh("ovn-appctl -t ovn-northd version"), checkout.sh(SWITCH)) == (False, uuid)

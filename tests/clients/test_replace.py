@@ -18,7 +18,6 @@ from tests.clients.upstream_host import OVN_CTL, OVS_CTL, PYOVN, SUITE, connecti
 from tests.docs.pages import ROOT, blocks
 from tests.integration.needs import need
 
-REFERENCE = "docs/reference/replace.md"
 RPM = Layer("rpm", f"{APT} rpm")
 PODMAN = Layer("podman", f"{APT} podman runc")
 UPGRADE_PACKAGES = """
@@ -288,7 +287,7 @@ def test_bundle_is_upgraded_and_removed_under_traffic(boot):
     host.check_status(machine)
 
     machine.sh("mv /opt/moved /opt/pyovn")
-    follow(machine, "Removing the bundle", page=REFERENCE)
+    follow(machine, "Remove the bundle")
     assert not machine.path("/opt/pyovn").exists()
     host.check_untouched(machine)
 

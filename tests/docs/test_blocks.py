@@ -12,7 +12,6 @@ RUN_WHOLE = {
     "docs/guides/gateways.md": "tests/docs/test_network_guides.py",
     "docs/guides/health-checks.md": "tests/docs/test_network_guides.py",
     "docs/guides/history.md": "tests/docs/test_examples.py",
-    "docs/guides/dhcp-dns.md": "tests/integration/test_guides.py",
     "docs/tutorials/lab.md": "tests/lab/test_docs.py",
     "docs/guides/testing.md": "tests/lab/test_testing_guide.py",
     "docs/guides/high-availability.md": "tests/integration/test_clusters_page.py",

@@ -10,7 +10,7 @@ from tests.docs.reader import Reader, on_own_machine
 from tests.docs.steps import play, steps
 
 ACLS = "docs/guides/acls.md"
-DHCP = "docs/guides/dhcp-dns.md"
+DHCP = "docs/guides/provider-network.md"
 GATEWAYS = "docs/guides/gateways.md"
 HEALTH_CHECKS = "docs/guides/health-checks.md"
 
@@ -60,7 +60,7 @@ def test_dhcp_guide_gives_a_vm_of_the_tutorial_its_address_and_names(tmp_path):
     for block in (*first_vms, third_port, *blocks(tutorial, "Add a load balancer")):
         net.must("host1", f"set -e\n{block}")
 
-    play(Reader(net, tmp_path), DHCP)
+    play(Reader(net, tmp_path), DHCP, "Serve addresses by DHCP", "Serve names by DNS")
     assert "10.0.0.2/24" in net.must("host1", "ip -n vm2 address")
 
 

@@ -36,7 +36,6 @@ def test_checks_show_real_output():
         run(hosts, "host1", "ovn-ctl start_northd; ovn-ctl join --encap-ip=192.0.2.1; ovn-nbctl --wait=hv ls-add sw0")
         play(on(hosts), "docs/guides/backup.md", CHECK)
         play(on(hosts), "docs/guides/upgrade.md", "Check the daemons")
-        play(on(hosts), "docs/guides/migrate-package.md", CHECK)
         play(on(hosts), "docs/guides/monitoring.md", CHECK)
 
         attach_as_podman_does(hosts)

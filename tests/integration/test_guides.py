@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.docs.pages import blocks
+from tests.docs.pages import blocks, sections
 from tests.docs.steps import play, steps
 from tests.integration import needs
 from tests.integration.readers import follow, follow_tutorial, machines, on, run
@@ -11,7 +11,8 @@ from tests.waiting import PATIENCE_S, eventually
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 TLS = "docs/guides/tls.md"
-DHCP = "docs/guides/dhcp-dns.md"
+PROVIDER = "docs/guides/provider-network.md"
+DHCP_HEADINGS = ("Serve addresses by DHCP", "Serve names by DNS")
 REPLACE = "docs/guides/replace-host.md"
 CHASSIS = "ovn-sbctl --bare --columns=_uuid,name find Chassis hostname=host2"
 FLOATING_IP = f"ping -c 1 -w {PATIENCE_S} 203.0.113.20"
@@ -35,7 +36,8 @@ def test_guides_for_provider_network_firewall_tls_and_host_replacement_work_in_s
         run(hosts, "host1", "ip route add 198.51.100.9 dev eth0")
         follow_tutorial(hosts)
         play(on(hosts), "docs/tutorials/getting-started.md", "Check the result")
-        play(on(hosts), "docs/guides/provider-network.md")
+        headings = dict.fromkeys(heading for heading, _, _ in sections(PROVIDER) if heading not in DHCP_HEADINGS)
+        play(on(hosts), PROVIDER, *headings)
 
         eventually(lambda: is_open(hosts, "198.51.100.9"))
         play(on(hosts), "docs/reference/trust-model.md")
@@ -73,7 +75,7 @@ def test_dhcp_guide_continues_the_tutorial_in_one_shell():
             "mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work etc /etc",
         )
         follow_tutorial(hosts)
-        run(hosts, "host1", "".join(blocks(DHCP)))
-        for step in steps(DHCP):
+        run(hosts, "host1", "".join(blocks(PROVIDER, *DHCP_HEADINGS)))
+        for step in steps(PROVIDER, *DHCP_HEADINGS):
             if step.shown:
                 step.check(run(hosts, step.host, step.command))
