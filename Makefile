@@ -23,7 +23,7 @@ BUILT := build/compiled-O$(or $(PYOVN_OPT_LEVEL),2)$(if $(findstring sanitize,$(
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-arm64 test-clients test-clouds soak test-previous test-dist dist bundle tools-file unpack-bundle deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
+.PHONY: help demo docs quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-arm64 test-clients test-clouds soak test-previous test-dist dist bundle tools-file unpack-bundle deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -36,6 +36,10 @@ demo:  ## Install pyovn into .venv, and show a simulated network
 	    PYTHONPATH=build/demo $(PYTHON) -m pyovn.programs.pyovn demo; status=$$?; wait $$! && exit $$status; \
 	else $(INSTALL_PACKAGE) && $(BIN)/pyovn demo; fi
 	@echo 'The programs are in $(BIN); `. $(BIN)/activate` puts them on your PATH.'
+
+# A link to a missing page or heading fails the build. `pyovn manual` opens the result.
+docs: $(VENV)/.developing  ## Build the manual as a site, in build/site
+	$(BIN)/python docs/site/build.py build
 
 help:  ## List these targets
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' Makefile
@@ -207,8 +211,8 @@ fuzz-compiled: $(VENV)/.developing pure  ## Fuzz the compiled switch under Addre
 	    status=$$?; $(MAKE) pure; exit $$status
 
 lint: $(VENV)/.developing  ## Check style, formatting and types
-	$(BIN)/ruff check pyovn tests bench release setup.py tools/setup.py
-	$(BIN)/ruff format --check pyovn tests bench release setup.py tools/setup.py
+	$(BIN)/ruff check pyovn tests bench release docs/site setup.py tools/setup.py
+	$(BIN)/ruff format --check pyovn tests bench release docs/site setup.py tools/setup.py
 	$(BIN)/mypy
 
 tidy: $(VENV)/.developing  ## Check the layers and the other rules for the source

@@ -68,6 +68,7 @@ COMMANDS = {
     "lab": Command(_TRY, _REAL, "run a simulated network: at a prompt, from a topology file, or from a tutorial page"),
     "sample": Command(_TRY, _REAL, "print the directory with the databases of a sample cloud"),
     "help": Command(_HELP, "pyovn.manual", "print a command's page, or another man page; `help topics` lists them"),
+    "manual": Command(_HELP, _REAL, "open the whole manual in a browser, with a search"),
     "completion": Command(_HELP, _REAL, "print a script for Tab completion in bash, zsh or fish"),
 }
 

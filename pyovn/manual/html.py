@@ -26,7 +26,7 @@ def write(page: Page, others: Collection[str]) -> str:
     title = f"{page.name}({page.section})"
     sections = [part.text for part in page.parts if isinstance(part, Heading) and part.level == 1]
     links = " · ".join(f'<a href="#{_anchor(text)}">{escape(text)}</a>' for text in sections)
-    body = "\n".join(_parts(page.parts, others))
+    body = write_parts(page.parts, others)
     return (
         f'{_head(title)}<body><nav><a href="index.html">pyovn {__version__}</a> · {links}</nav>\n'
         f"<h1>{escape(title)}</h1><p>{inline(page.summary, others)}</p>\n{body}\n</body></html>\n"
@@ -37,7 +37,7 @@ def write_index(pages: Collection[Page]) -> str:
     """The page that lists all others."""
     names = {f"{page.name}.{page.section}" for page in pages}
     entries = tuple(Entry(f"{page.name}({page.section})", page.summary) for page in sorted(pages))
-    listed = "\n".join(_parts(entries, names))
+    listed = write_parts(entries, names)
     return f"{_head(f'pyovn {__version__}')}<body><h1>pyovn {__version__}</h1>\n{listed}\n</body></html>\n"
 
 
@@ -48,7 +48,8 @@ def _head(title: str) -> str:
     )
 
 
-def _parts(parts: Collection[Part], others: Collection[str]) -> list[str]:
+def write_parts(parts: Collection[Part], others: Collection[str]) -> str:
+    """Render consecutive parts of a page."""
     lines = []
     depth = -1
     for part in parts:
@@ -56,7 +57,7 @@ def _parts(parts: Collection[Part], others: Collection[str]) -> list[str]:
         lines += ["<dl>"] * (wanted - depth) + ["</dl>"] * (depth - wanted)
         depth = wanted
         lines.append(_part(part, others))
-    return lines + ["</dl>"] * (depth + 1)
+    return "\n".join(lines + ["</dl>"] * (depth + 1))
 
 
 def _part(part: Part, others: Collection[str]) -> str:

@@ -35,7 +35,7 @@ What next?
   pyovn demo --verbose            the tutorials with every command and its output
   pyovn lab PAGE.md               run the commands of a saved tutorial or blog post
   pyovn why --help                ask the same question about an existing OVN
-  docs/README.md                  the manual, with a tutorial for real hosts
+  pyovn manual                    the manual in a browser; in a checkout, `make docs` builds it
 """
 HEADING = re.compile(r"#{1,2} (.+)")
 
