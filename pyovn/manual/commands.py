@@ -16,7 +16,7 @@ _DETAILS: Mapping[str, Sequence[Part]] = {
     "problems": [_JSON],
     "check": [Paragraph("See pyovn-why(1), and pyovn-json(7) for the output of `--json`.")],
     "preview": [_JSON],
-    "apply": [Paragraph("The manual's pages `Topology files` and `pyovn apply and pyovn export` have the details.")],
+    "apply": [Paragraph("The manual's pages `Topology files` and `Keeping a network in a file` have the details.")],
     "doctor": [Paragraph("pyovn-checks(7) describes each check.")],
     "traffic": features.TRAFFIC,
     "metrics": [Paragraph("pyovn-alerts(7) lists the alerts and their metrics.")],

@@ -14,7 +14,6 @@ RUN_WHOLE = {
     "docs/guides/history.md": "tests/docs/test_examples.py",
     "docs/tutorials/lab.md": "tests/lab/test_docs.py",
     "docs/guides/testing.md": "tests/lab/test_testing_guide.py",
-    "docs/guides/high-availability.md": "tests/integration/test_clusters_page.py",
     "docs/guides/provider-network.md": "tests/integration/test_guides.py",
 }
 """For each page that one test file runs completely, that file. For other pages, the tests name the headings whose

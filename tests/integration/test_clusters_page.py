@@ -17,6 +17,8 @@ from tests.waiting import PATIENCE_S, eventually
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 PAGE = "tests/integration/clusters_by_options.md"
+GUIDE = "docs/guides/clusters.md"
+SINGLE_NODE = "Standbys, backup servers and relays"
 MACHINES = {
     "central1": "192.0.2.1",
     "central2": "192.0.2.2",
@@ -66,7 +68,9 @@ def test_commands_of_the_clusters_guide_succeed_and_raise_no_alarm(tmp_path):
     need(OVSDB_SERVER)
     with network(tmp_path) as net:
         net.run("underlay", *(f"node {name} {address}" for name, address in MACHINES.items()))
-        follow(net, "docs/guides/high-availability.md")
+        follow(net, GUIDE, SINGLE_NODE, "A standby ovn-northd", "A backup server", "Relays")
+        assert run(net, "central2", "ovn-appctl -t ovn-northd status") == "Status: active\n"
+        assert has_port(net, "tcp:192.0.2.4:6642", "vm2")
         created = follow(net, PAGE, "Create the cluster", "Connect the clients")
         run(net, "central1", downgrade(tmp_path))
         upgraded = follow(net, PAGE, "Upgrading a cluster")
@@ -90,7 +94,7 @@ def test_relay_and_host_follow_a_cluster_that_is_recovered_without_a_majority(tm
     centrals = ("central1", "central2", "central3")
     with network(tmp_path) as net:
         net.run("underlay", *(f"node {name} {address}" for name, address in MACHINES.items()))
-        follow(net, "docs/guides/high-availability.md", "Standbys, backup servers and relays")
+        follow(net, GUIDE, SINGLE_NODE)
         follow(net, PAGE, "Create the cluster", "Connect the clients")
         run(net, "relay", f"ovn-ctl start_sb_relay_ovsdb --db-sb-relay-remote={members}")
         run(
@@ -137,7 +141,7 @@ def test_host_moves_to_a_relay_in_front_of_an_upstream_cluster_and_back(tmp_path
 
     with network(tmp_path) as net:
         net.run("underlay", *(f"node {name} {address}" for name, address in MACHINES.items()))
-        follow(net, "docs/guides/high-availability.md", "Standbys, backup servers and relays")
+        follow(net, GUIDE, SINGLE_NODE)
         follow(net, PAGE, "Create the cluster", "Connect the clients")
         if reference := os.environ.get("PYOVN_REFERENCE"):
             start = f"{reference}/bin/ovn-controller --pidfile --detach --log-file -vconsole:off"

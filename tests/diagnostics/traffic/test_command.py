@@ -18,7 +18,7 @@ from tests.diagnostics.traffic.network import PINGS, parse, ping, simulated
 from tests.docs.pages import ROOT
 from tests.docs.steps import play
 
-PAGE = "docs/guides/traffic.md"
+PAGE = "docs/guides/monitoring.md"
 
 
 @pytest.fixture(scope="module")
@@ -31,7 +31,7 @@ def net():
 
 def test_guide_can_be_typed_into_the_lab():
     prompt = Prompt(load(SMALL), read(SMALL), lambda name, data: None)
-    play(lambda step: prompt.run(step.command).out, PAGE, "Print a host's counters")
+    play(lambda step: prompt.run(step.command).out, PAGE, "Count traffic")
 
 
 def test_guide_has_each_metric_and_the_limit():

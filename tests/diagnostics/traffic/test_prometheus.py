@@ -17,7 +17,7 @@ from tests.integration.needs import NAMESPACES
 from tests.runtime.processes import PYOVN
 from tests.waiting import eventually
 
-PAGE = "docs/guides/traffic.md"
+PAGE = "docs/guides/monitoring.md"
 PROMETHEUS, PROMTOOL = (needs.DEBIAN / "bin" / name for name in ("prometheus", "promtool"))
 TOPOLOGY = """
 hosts: 1
@@ -62,7 +62,7 @@ def main():
     topology_file.build(topology_file.read(TOPOLOGY), net)
     for line in ROWS.strip().splitlines():
         net.must("node1", f"ovn-nbctl --wait=hv {line}")
-    play(lambda step: net.must("node1", step.command), PAGE, "Check the result")
+    play(lambda step: net.must("node1", step.command), PAGE, "Export the counters")
     net.must("node1", f"{PYOVN} metrics --traffic | {PROMTOOL} check metrics")
 
     net.must("node1", f"echo {quote(json.dumps(CONFIG))} >/run/prometheus.yml")
