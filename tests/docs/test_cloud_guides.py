@@ -62,7 +62,7 @@ def test_packets_confirm_the_faults_of_the_sample():
 
 def test_pages_about_the_healthy_openstack_show_real_output(tmp_path):
     reader = Reader(copy_of(NEUTRON_DATABASES), tmp_path)
-    play(reader, "docs/guides/diagnose.md", "Take a copy", "Look around", "Ask a first question")
+    play(reader, "docs/guides/diagnose.md", "Take a copy", "Look around")
     play(reader, "docs/reference/clouds.md")
     # That page is about a cloud whose instances run.
     reader.net.find("web1")
@@ -96,7 +96,7 @@ def test_pages_about_kubernetes_show_real_output(tmp_path):
         "Everything on one node fails",
         "Check the result",
     )
-    play(reader, "docs/reference/database-files.md", "A path through two zones", "When a zone is missing")
+    play(reader, "docs/guides/diagnose.md", "Several zones")
 
 
 def settings_in(text):

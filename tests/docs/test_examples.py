@@ -57,15 +57,8 @@ def test_page_shows_real_output(net, tmp_path, page):
     play(Reader(net, tmp_path), page)
 
 
-@pytest.mark.parametrize(
-    ("page", "headings"),
-    [
-        ("docs/guides/diagnose.md", ["Trace a packet", "Check the result"]),
-        ("docs/reference/database-files.md", ["Files from different moments"]),
-    ],
-)
-def test_sections_about_the_example_network_show_real_output(net, tmp_path, page, headings):
-    play(Reader(net, tmp_path), page, *headings)
+def test_guide_to_diagnosis_ends_with_a_real_probe(net, tmp_path):
+    play(Reader(net, tmp_path), "docs/guides/diagnose.md", "Check the result")
 
 
 def test_undo_that_the_history_guide_finds_restores_the_connection(net, tmp_path):

@@ -20,17 +20,17 @@ def test_guide_ends_with_a_check_and_its_output(page):
 
 
 @pytest.mark.parametrize(
-    ("module", "pattern"),
+    ("module", "pattern", "page"),
     [
-        ("cli/answers/text.py", r'"([\w ]+)": (?:\[|answer\.|removal\.)'),
-        ("commands/why/history_text.py", r'\("(\w+)", (?:\(|history\.|some)'),
+        ("cli/answers/text.py", r'"([\w ]+)": (?:\[|answer\.|removal\.)', "reference/why.md"),
+        ("commands/why/history_text.py", r'\("(\w+)", (?:\(|history\.|some)', "guides/history.md"),
     ],
 )
-def test_every_label_of_an_answer_is_explained(module, pattern):
+def test_every_label_of_an_answer_is_explained(module, pattern, page):
     labels = re.findall(pattern, (ROOT / "pyovn" / module).read_text())
-    page = prose(DOCS / "reference/why.md")
+    text = prose(DOCS / page)
     assert labels
-    assert [label for label in labels if f"`{label}`" not in page] == []
+    assert [label for label in labels if f"`{label}`" not in text] == []
 
 
 def test_every_label_of_a_preview_is_explained():

@@ -352,7 +352,7 @@ def forget_macs(lab):
     """Flush the MAC tables of the provider bridges.
 
     Every host answers ARP for a VIP with the router's MAC address, so the bridges misdirect the router's traffic until
-    the entry ages out. The answers assume a physical network that delivers correctly (docs/concepts/diagnostics.md).
+    the entry ages out. The answers assume a physical network that delivers correctly (docs/reference/why.md).
     """
     for node in lab.nodes:
         lab.sh(node, "ovs-appctl fdb/flush")
