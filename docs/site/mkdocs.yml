@@ -105,6 +105,7 @@ nav:
   - Contributing:
       - CONTRIBUTING.md
       - ARCHITECTURE.md
+      - internals/changes.md
       - internals/releasing.md
       - internals/diagnostics.md
       - internals/datapath.md

@@ -115,19 +115,11 @@ LIMITS = (
         changes a host through the lab's sockets starts none."""),
     Paragraph("""A VM first starts with the settings that it had when the copy was made, even if you have changed
         its port since, or if DHCP would give it none."""),
-    Paragraph("""If a NAT address, a VIP or a subnet without SNAT needs a route on the physical router, the copy adds
-        that route and prints a note. With a tenant's two gateways, it also starts the third host that they need for
-        failover."""),
-    Paragraph("""If a host maps a bridge to a name that no port uses, and lacks exactly one physical network, the copy
-        cables that bridge to the lacking network."""),
     Heading("THE LAB'S SHELL"),
     Paragraph("""The shell refuses the syntax of bash that it lacks. But it does not expand braces in a word that
         has `=`, because such a word is usually a map for `ovs-vsctl`. In `${NAME:-"a  b"}` without quotes around
         it, the inner quotes do not prevent the splitting into words."""),
     Heading("GATEWAYS THAT YIELD OR COPY CONNECTIONS"),
-    Paragraph("""A gateway does not yield to one that has a failed uplink which works here, a bridge without a NIC
-        where this gateway has one, or a broken tunnel to a host that this gateway reaches. Nor is it drained to one
-        that has lost the southbound database while this gateway still has it."""),
     Paragraph("""A standby installs a port's flows only when it takes over, if it is an external port or has
         `redirect-type=bridged`. So it does for some routers if more than 30 pairs of a gateway and a set of physical
         networks come before it in their groups, counting itself."""),
@@ -135,47 +127,21 @@ LIMITS = (
     Paragraph("""A gateway whose `ovn-controller` has restarted without the southbound database neither yields nor
         returns."""),
     Paragraph("""Connections that begin while two gateways are both active, as during a partition, can break."""),
-    Paragraph("""While the controller of the next gateway is stopped, a failure of that gateway's uplink is not
-        noticed. The ports return two minutes after its last answer."""),
     Paragraph("""An ARP probe has a source in 169.254.255.0/24. A next hop that ignores it gets one from 0.0.0.0 with
         the hardware type of IEEE 802, which systemd-networkd does not take for a conflict with its address. Only Linux
         has been tested as the next hop."""),
-    Paragraph("""If the next gateway's `ovn-controller` stops in the middle of a takeover, the ports return 30 seconds
-        after its last answer in a drain, and otherwise after two minutes."""),
     Paragraph("""A router's connections are not copied if its ports are active on different gateways, or if it
         shares a conntrack zone (`snat-ct-zone`)."""),
-    Paragraph("""A TCP connection that ends just before a move can stay in the new gateway's table until its timeout.
-        On the kernel module that applies to the last two minutes, because no event says that a connection has closed.
-        A half-closed connection is not copied."""),
-    Paragraph("""On the kernel module, a connection that becomes established late is copied later, at up to three times
-        its age. A moved connection has the timeouts of the host's sysctls, not those of a zone's timeout policy. If it
-        was retransmitting during the move, Linux may lose track of its numbers, and drop a reset 2 GB later."""),
-    Paragraph("""With `nf_conntrack_events=0`, with the switch of 26.3.12, or in a flood, scans find the connections.
-        They come every two seconds, and less often above 100,000 connections."""),
-    Paragraph("""A gateway checks how full its table is at least every two seconds. Traffic that takes a quarter of the
-        table within that time, or while `ovn-controller` is stopped, can be refused because of copies."""),
-    Paragraph("""A network also counts as having lost its carrier when its cards go down for the third time in 30
-        seconds, however briefly."""),
-    Paragraph("""If you flush the standby's connections, its copies return within four minutes. If you turn the setting
-        off, or restart the standby's `ovn-controller`, outdated copies can stay for ten minutes. Meanwhile they keep a
-        new connection with the same ports from being copied."""),
     Heading("OTHER RELEASES OF OVN"),
-    Paragraph("""If an older schema lacks a column that a daemon would write, the daemon leaves the column out, and
-        logs that once."""),
     Paragraph("""Under the next release's `ovn-northd`, `ovn-controller` answers no ARP requests for EVPN. It accepts
         logical pipelines of up to 98 ingress and 78 egress tables."""),
     Paragraph("""`ovn-northd` does not wait for an old host that left before `ovn-northd` started."""),
     Paragraph("""With multicast snooping, a host's VMs miss their groups' traffic after `ovn-controller` is replaced,
         until the next query. The same happens after any restart."""),
-    Heading("ARCHIVES"),
-    Paragraph("""If a zone has several copies in an archive, `--history` searches the newest."""),
     Heading("BACKENDS ON DEAD HOSTS"),
-    Paragraph("""The last backend that a VIP has in use stays in use."""),
     Paragraph("""A witness does not count if the backend's host reports the same session as down, or has applied a
         newer `nb_cfg` than the witness. So a host that has lost only its tunnels keeps its backends, if it runs
         pyovn's `ovn-controller`."""),
     Paragraph("""A witness does not count if it has lost more than half of its sessions, because it may be cut off
         itself. Nor does one that seems dead to another host, because its report may be old."""),
-    Paragraph("""If both witnesses lose the southbound database and the host then returns, its backends stay out of
-        use until they reconnect, or until `nb_cfg` is raised."""),
 )

@@ -27,7 +27,7 @@ KNOWN_DIFFERENCES = {
     2839: "Python chooses the same SNAT port again",
     4027: "the source of an ICMP error about a ping that collided",
 }
-"""Seeds that hit a known difference from Linux, which pyovn-differences(7) lists."""
+"""Seeds that hit a known difference from Linux."""
 SYN = 2
 RST = 4
 ACK = 16

@@ -194,9 +194,7 @@ def used_key(theirs: Row, ours: Row, past: Past) -> bool:
 
 
 def common_flow(row: Row) -> Row | None:
-    """Undo pyovn's deliberate differences (see pyovn-differences(7)) in a flow; None if only one implementation has the
-    flow.
-    """
+    """Undo pyovn's deliberate differences in a flow; None if only one implementation has the flow."""
     stage = dict(row["external_ids"]).get("stage-name")
     if (stage, row["priority"]) in OUR_FLOWS:
         return None

@@ -228,7 +228,7 @@ KNOWN_DIFFERENCES = {
 }
 
 
-@pytest.mark.xfail(strict=True, reason="rare, and listed in `pyovn help differences`")
+@pytest.mark.xfail(strict=True, reason="a rare, known difference")
 @pytest.mark.parametrize("name", KNOWN_DIFFERENCES)
 def test_known_difference(hosts, name):
     other, flows, parts = KNOWN_DIFFERENCES[name]
