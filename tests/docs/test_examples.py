@@ -45,10 +45,8 @@ def test_readme_diagnosis_commands_work_and_leave_the_northbound_unchanged(net):
     "page",
     [
         "docs/concepts/ovn.md",
-        "docs/reference/check.md",
         "docs/reference/doctor.md",
         "docs/reference/outside.md",
-        "docs/reference/preview.md",
         "docs/reference/problems.md",
         "docs/reference/why.md",
     ],

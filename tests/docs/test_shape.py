@@ -34,5 +34,5 @@ def test_every_label_of_an_answer_is_explained(module, pattern, page):
 
 
 def test_every_label_of_a_preview_is_explained():
-    page = prose(DOCS / "reference/preview.md")
+    page = prose(DOCS / "guides/acls.md")
     assert [kind for kind in ChangeKind if f"`{kind}`" not in page] == []
