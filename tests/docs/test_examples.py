@@ -45,9 +45,7 @@ def test_readme_diagnosis_commands_work_and_leave_the_northbound_unchanged(net):
     "page",
     [
         "docs/concepts/ovn.md",
-        "docs/reference/doctor.md",
         "docs/reference/outside.md",
-        "docs/reference/problems.md",
         "docs/reference/why.md",
     ],
 )
@@ -73,8 +71,13 @@ def test_undo_that_the_history_guide_finds_restores_the_connection(net, tmp_path
     assert net.vms["vm1"].request(net.vms["db1"], 5432)
 
 
-def test_observe_page_shows_a_connection_and_a_drop(net):
-    (step,) = steps("docs/reference/observe.md", "pyovn observe")
+@pytest.mark.parametrize("heading", ["pyovn problems", "pyovn doctor", "Sampling and IPFIX"])
+def test_page_about_faults_shows_real_output(net, tmp_path, heading):
+    play(Reader(net, tmp_path), "docs/reference/problems.md", heading)
+
+
+def test_example_of_observe_shows_a_connection_and_a_drop(net):
+    (step,) = steps("docs/reference/problems.md", "pyovn observe")
     net.vms["db1"].serve(5432)
     net.must(step.host, step.command)
     for name in ("vm1", "vm3"):
