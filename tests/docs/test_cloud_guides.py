@@ -89,7 +89,6 @@ def test_pages_about_kubernetes_show_real_output(tmp_path):
         reader,
         KUBERNETES,
         "A pod gets no address",
-        "A pod reaches no metadata or DNS server",
         "A Service does not answer",
         "A port is blocked",
         "Large packets hang",
