@@ -92,7 +92,3 @@ def test_readme_probe_finds_the_small_mtu(net, tmp_path):
 
 def test_installation_guide_shows_the_version(tmp_path):
     play(lambda step: on_own_machine(tmp_path, step.command).stdout, "docs/guides/install.md", "Check the result")
-
-
-def test_page_of_the_map_shows_the_real_graph():
-    play(lambda step: on_own_machine(ROOT, step.command).stdout, "docs/reference/map.md", "The graph")

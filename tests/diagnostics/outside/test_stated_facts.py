@@ -14,7 +14,7 @@ from pyovn.diagnostics.model.outside.file import parse_outside
 from tests.diagnostics.twin.servers import serving
 from tests.diagnostics.why.segments import configure
 from tests.diagnostics.why.verdicts import TENANTS, change
-from tests.docs.steps import steps
+from tests.docs.pages import blocks
 
 UPLINK = """
 [[router]]
@@ -167,8 +167,7 @@ def test_invalid_file_is_refused(text, message):
 
 
 def test_example_of_the_manual_is_valid_also_as_windows_saves_it():
-    section = steps("docs/reference/outside.md", "A physical router between two VLANs")
-    (example,) = (step.shown for step in section if step.command == "cat outside.toml")
+    (example,) = blocks("docs/reference/outside.md", "A physical router between two VLANs", language="toml")
     assert (
         parse_outside("", text_of(example.replace("\n", "\r\n").encode("utf-8-sig"))).router[0].interfaces[1].vlan == 20
     )
