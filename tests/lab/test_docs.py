@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
+from textwrap import dedent
 
 import pytest
 
@@ -36,8 +37,9 @@ def test_topology_examples_load(capsys):
     assert "time=20." in load(yaml).vms["vm1"].ping("10.0.1.50").text
 
 
-def test_example_page_of_the_lab_reference_runs_as_written(tmp_path, capsys):
-    (page,) = blocks("docs/reference/lab.md", language="markdown")
+def test_example_page_of_the_labs_help_runs_as_written(tmp_path, capsys):
+    assert run_pyovn("lab", ["--help"]) == 0
+    page = dedent(capsys.readouterr().out.partition("For example:\n")[2])
     (tmp_path / "page.md").write_text(page)
     assert run_pyovn("lab", [str(tmp_path / "page.md")]) == 0
     assert "3 commands on 2 hosts, all as written" in capsys.readouterr().out

@@ -86,8 +86,29 @@ usage: pyovn lab [OPTION...]                      a prompt on a small network in
 """  # noqa: E501
 NOTES = """\
 A script runs all its lines, and exits with the status of the first that has failed.
-A line that begins with `! ` must fail. With pages, the status is 0 if every command ran
-and printed the page's output. Additional columns in the output are allowed.
+A line that begins with `! ` must fail.
+
+With pages, the lab infers the hosts from the shell prompts. The comparison ignores UUIDs, times,
+counters, additional columns and the order of lines. A command is reported as `as written`, `differs`,
+`refused` if it fails, or `unsupported` if the lab lacks the program or feature (in JSON, `not to be
+had here`). The status is 0 if every command ran and printed the page's output.
+
+In a page that you write for the lab, a `topology` block names the machines and their networks. Only
+its `console` blocks run then. Their output must match exactly, except that UUIDs may differ and `…`
+matches any text. For example:
+
+  ```topology
+  node node1 192.168.0.1 central
+  machine client
+  lan office node1:eth1 client:eth0
+  ```
+
+  ```console
+  node1# ip addr add 10.9.0.1/24 dev eth1
+  client# ip addr add 10.9.0.2/24 dev eth0
+  client# ping -c 1 10.9.0.1 | grep received
+  1 packets transmitted, 1 received, 0% packet loss…
+  ```
 """
 SYNTAX = Syntax(
     USAGE,
