@@ -11,7 +11,7 @@ from tests.clients.installation_guides import LAYER as GUIDES_LAYER
 from tests.clients.releases import NETWORK
 from tests.clients.releases.tools import COMMANDS
 from tests.clients.roots import APT
-from tests.docs.pages import ROOT, blocks
+from tests.docs.pages import blocks
 
 LAYER = GUIDES_LAYER
 # This script replaces modprobe, because Debian's Open vSwitch refuses to start without its kernel module, even for the
@@ -55,7 +55,6 @@ def test_each_tools_only_installation_adds_just_the_pyovn_command_and_works_with
     programs = set(node.sh(PROGRAMS).split())
     processes = node.sh(PROCESSES)
     with_apt, with_pipx, with_uv = blocks(INSTALL, "Only the tools")
-    assert with_pipx.strip() in (ROOT / "README.md").read_text()
     for install, command, remove, lines in (
         (with_apt, "/usr/bin/pyovn", "apt-get purge pyovn-tools", COMMANDS),
         (

@@ -75,10 +75,6 @@ def test_guide_to_copies_shows_real_output(tmp_path):
     assert DB1 in (tmp_path / "repaired.db").read_text()
 
 
-def test_readme_shows_a_real_failover(tmp_path):
-    play(Reader(copy_of(NEUTRON_DATABASES), tmp_path), "README.md", "Rehearse in a copy")
-
-
 @pytest.mark.essential
 def test_pages_about_kubernetes_show_real_output(tmp_path):
     copying = 'cp -r "$(pyovn sample kubernetes)" zones'

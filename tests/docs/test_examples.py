@@ -8,7 +8,7 @@ import pytest
 from pyovn.lab import load
 from tests.docs.pages import ROOT, blocks
 from tests.docs.reader import Reader, on_own_machine
-from tests.docs.steps import play, steps
+from tests.docs.steps import LAB_PROMPT, play, steps
 
 
 @pytest.fixture
@@ -17,12 +17,17 @@ def net():
     return load(ROOT / "docs/example.toml")
 
 
-@pytest.mark.parametrize("heading", ["Look at a real cloud", "Simulate a network"])
-def test_readme_command_prints_the_answer_that_the_readme_shows(heading):
-    (step,) = steps("README.md", heading)
-    done = on_own_machine(ROOT, step.command.replace(".venv/bin/", ""))
-    assert done.returncode == 1, done
-    step.check(done.stdout)
+def test_readme_examples_work_as_typed_in_the_order_of_the_page(net, tmp_path):
+    def run(step):
+        if step.host == LAB_PROMPT:
+            return lab(step)
+        return on_own_machine(ROOT, step.command).stdout
+
+    lab = Reader(net, tmp_path)
+    _, activation, *examples = steps("README.md", "pyovn", "Diagnose a cloud", "Simulate a network")
+    assert on_own_machine(ROOT, f"{activation.command}; command -v pyovn").stdout == f"{ROOT}/.venv/bin/pyovn\n"
+    for step in examples:
+        step.check(run(step))
 
 
 def test_the_make_targets_exist():
@@ -32,13 +37,6 @@ def test_the_make_targets_exist():
         ["sh", "-ec", block.replace("make ", "make --question ").replace("#", "|| [ $? = 1 ] #")], cwd=ROOT
     )
     assert done.returncode == 0
-
-
-def test_readme_diagnosis_commands_work_and_leave_the_northbound_unchanged(net):
-    _, block = blocks("README.md", "Diagnose an existing OVN")
-    before = net.nbctl("show")
-    why, problems, preview = (net.must("node1", line) for line in block.splitlines())
-    assert (why.startswith("yes: "), problems, "lost" in preview, net.nbctl("show")) == (True, "", True, before)
 
 
 @pytest.mark.parametrize(
@@ -84,10 +82,6 @@ def test_example_of_observe_shows_a_connection_and_a_drop(net):
         net.vms[name].request(net.vms["db1"], 5432)
     net.wait(2)
     step.check(net.must(step.host, "fg"))
-
-
-def test_readme_probe_finds_the_small_mtu(net, tmp_path):
-    play(Reader(net, tmp_path), "README.md", "Send a real packet")
 
 
 def test_installation_guide_shows_the_version(tmp_path):

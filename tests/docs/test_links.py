@@ -30,11 +30,15 @@ def test_links_lead_to_existing_files_and_headings(page):
     ] == []
 
 
-def test_the_index_lists_every_page():
-    index = DOCS / "README.md"
-    for_contributors = {DOCS / "ARCHITECTURE.md", *DOCS.glob("internals/*.md")}
-    assert set(DOCS.rglob("*.md")) - {index, *(file for file, _ in links(index))} == for_contributors
-    assert for_contributors <= {file for file, _ in links(DOCS / "CONTRIBUTING.md")}
+def test_links_lead_from_the_start_page_to_every_page():
+    """Outside the site, these links are the only navigation."""
+    reached = set()
+    waiting = {DOCS / "README.md"}
+    while waiting:
+        page = waiting.pop()
+        reached.add(page)
+        waiting |= {file for file, _ in links(page) if file in PAGES} - reached
+    assert set(DOCS.rglob("*.md")) - reached == set()
 
 
 def test_pages_that_the_code_names_exist():
