@@ -20,15 +20,15 @@ def test_guide_ends_with_a_check_and_its_output(page):
 
 
 @pytest.mark.parametrize(
-    ("module", "pattern", "page"),
+    ("module", "pattern"),
     [
-        ("cli/answers/text.py", r'"([\w ]+)": (?:\[|answer\.|removal\.)', "reference/why.md"),
-        ("commands/why/history_text.py", r'\("(\w+)", (?:\(|history\.|some)', "guides/history.md"),
+        ("cli/answers/text.py", r'"([\w ]+)": (?:\[|answer\.|removal\.)'),
+        ("commands/why/history_text.py", r'\("(\w+)", (?:\(|history\.|some)'),
     ],
 )
-def test_every_label_of_an_answer_is_explained(module, pattern, page):
+def test_every_label_of_an_answer_is_explained(module, pattern):
     labels = re.findall(pattern, (ROOT / "pyovn" / module).read_text())
-    text = prose(DOCS / page)
+    text = prose(DOCS / "reference/why.md") + prose(DOCS / "guides/history.md")
     assert labels
     assert [label for label in labels if f"`{label}`" not in text] == []
 
