@@ -11,7 +11,7 @@ from pyovn.manual.page import CODE, REFERENCE, Entry, Example, Heading, Page, Pa
 
 _STYLE = """
 body { max-width: 50rem; margin: 2rem auto; padding: 0 1rem; font: 1rem/1.5 system-ui, sans-serif; color: #222; background: #fff }
-code, pre { font-family: ui-monospace, monospace; font-size: .95em }
+code { font-family: ui-monospace, monospace; font-size: .95em }
 pre { background: #f4f4f4; padding: .5rem 1rem; overflow-x: auto }
 dt { margin-top: .7rem } dd { margin-left: 2rem } dt span { color: #666; font-size: .9em }
 h2 { border-bottom: 1px solid #ccc; margin-top: 2rem } nav { font-size: .9em }
@@ -71,7 +71,7 @@ def _part(part: Part, others: Collection[str]) -> str:
             named = inline(name, others) if REFERENCE.fullmatch(name) else f"<code>{escape(name)}</code>"
             return f"<dt>{named}{beside}</dt><dd>{inline(text, others)}</dd>"
         case Example(text):
-            return f"<pre>{escape(text)}</pre>"
+            return f"<pre><code>{escape(text)}</code></pre>"
 
 
 def inline(text: str, others: Collection[str]) -> str:
