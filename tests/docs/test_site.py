@@ -9,7 +9,7 @@ import pytest
 from tests.diagnostics.map.browser import PROGRAM, Page
 from tests.docs.pages import DOCS
 
-SEARCH = "[...document.body.children].find(each => each.shadowRoot)?.shadowRoot"
+SEARCH = "[...document.querySelectorAll('body > *')].find(each => each.shadowRoot)?.shadowRoot"
 """The search's dialog, which has a document of its own."""
 
 

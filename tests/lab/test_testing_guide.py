@@ -49,6 +49,7 @@ def test_every_file_of_the_page_is_run_here():
         "tenants.py",
         "test_tenants.py",
         "test_floating_ip.py",
+        "test_with_unittest.py",
         "test_network.py",
         "own_hosts.py",
     }
@@ -60,6 +61,13 @@ def test_pytest_examples_pass(shell):
     play(lambda step: shell(step.command), PAGE, "Check the result")
     assert "3 passed" in shell("python -m pytest -q test_network.py")
     assert "1 passed" in shell("python -m pytest -q test_floating_ip.py")
+
+
+@pytest.mark.long
+def test_unittest_example_passes(shell):
+    output = shell("python -m unittest test_with_unittest")
+    assert "Ran 1 test" in output
+    assert output.endswith("OK\n")
 
 
 @pytest.mark.long
