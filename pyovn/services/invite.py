@@ -21,6 +21,7 @@ from pyovn.runtime.certificates import read_certificate
 from pyovn.runtime.io.folders import make_folders
 from pyovn.services import invitation_server, keys
 from pyovn.services.authorities import CENTRAL, HOSTS, Authorities
+from pyovn.services.cluster import shared_records
 from pyovn.services.cluster.member import tls_remote
 from pyovn.services.commands import ServiceError, say, warn
 from pyovn.services.invitation import CLIENT, HOST, HOST_NAME, MEMBER, PORT, Token, fingerprint_of, format_token
@@ -73,6 +74,8 @@ def open_invitation(
     database = Northbound(settings) if kind == CLIENT else southbound
     authorities = Authorities.of(folders)
     invitations = Invitations(authorities)
+    if southbound.is_member:
+        shared_records.catch_up(southbound)
     hostnames = southbound.hostnames()
     if kind == CLIENT and database.members and not database.is_member:
         raise ServiceError("--northbound does not work in a cluster that is configured by options")

@@ -23,6 +23,8 @@ def remove_host(settings: Settings, folders: Folders) -> None:
     host = named_host(settings)
     southbound = Southbound(settings)
     authorities = Authorities.of(folders)
+    if southbound.is_member:
+        shared_records.catch_up(southbound)
     hostnames = southbound.hostnames()
     chassis = [host] if host in hostnames else sorted(name for name, hostname in hostnames.items() if hostname == host)
     if len(chassis) > 1:
@@ -53,7 +55,7 @@ def remove_host(settings: Settings, folders: Folders) -> None:
             if clients.ca_cert.exists():
                 clients.write_ca_cert()
         if southbound.is_member:
-            shared_records.exchange(southbound, authorities)
+            _share_revocation(southbound, authorities)
         say(f"Revoked the certificates of {name}.")
     if chassis:
         southbound.ctl("--if-exists", "chassis-del", name)
@@ -62,3 +64,12 @@ def remove_host(settings: Settings, folders: Folders) -> None:
         warn(f"Warning: {name} can come back: {gap}.")
     for line in ovn_listener_warnings(settings):
         warn(line)
+
+
+def _share_revocation(southbound: Southbound, authorities: Authorities) -> None:
+    try:
+        shared_records.exchange(southbound, authorities)
+    except ServiceError as error:
+        raise ServiceError(
+            f"{error}. The revocation is stored here, and reaches the other members when this one has a majority again"
+        ) from None

@@ -20,7 +20,7 @@ from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.io.whole_files import write_whole
 from pyovn.services import invitation_server, join
 from pyovn.services.authorities import CENTRAL, HOSTS, Authorities
-from pyovn.services.cluster.shared_records import RENEWED, write_records
+from pyovn.services.cluster.shared_records import RENEWED, catch_up, write_records
 from pyovn.services.commands import ServiceError, say
 from pyovn.services.invitation import Application, Welcome
 from pyovn.services.invitation_server import Record
@@ -42,6 +42,8 @@ def renew_central(settings: Settings, folders: Folders) -> None:
     authorities = Authorities.of(folders)
     invitations = Invitations(authorities)
     authorities.need_keys()
+    if southbound.is_member:
+        catch_up(southbound)
     with authorities.locked():
         if names := sorted({invitation.names[0] for invitation in invitations.unused().values()}):
             raise ServiceError(

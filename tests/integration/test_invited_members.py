@@ -23,6 +23,8 @@ REMOTE = "ovs-vsctl get Open_vSwitch . external_ids:ovn-remote"
 SYNC = "ovn-nbctl --wait=hv --timeout=60 sync"
 KILL = "kill -9 $(cat /run/ovn/*.pid)"
 AS_CLIENT = "-p /etc/ovn/{0}-privkey.pem -c /etc/ovn/{0}-cert.pem -C /etc/ovn/{1}-cacert.pem"
+CUT_OFF = """nft 'add table ip cut; add chain ip cut in {type filter hook input priority 0;}
+    add rule ip cut in ip saddr {192.0.2.1, 192.0.2.2} drop'"""
 
 
 class Site:
@@ -161,6 +163,37 @@ def test_certificates_of_hosts_and_clients_open_only_their_own_ports_and_are_rev
 
     site.invite_host("host1", "central3")
     eventually(lambda: served(host) == everywhere(6642))
+
+
+def test_member_that_has_missed_a_revocation_opens_no_port_before_it_has_caught_up(site):
+    site.run("central1", "ovn-ctl invite --northbound --db-sb-addr=192.0.2.1 host1")
+    site.run("host1", "ovn-ctl join TOKEN")
+    grow(site)
+    site.invite_host("host1")
+    site.run("central3", "ovn-ctl stop_northd")
+    site.until("central1", "ovn-ctl remove-host host1")
+
+    site.run("central3", "ovn-ctl start_ovsdb; ovn-ctl start_sb_relay_ovsdb")
+    site.until("central3", "ovn-ctl list-members | grep 'central3.*present'")
+    assert not re.search(":664[12] ", site.run("central3", "ss -Hltn"))
+    site.run("central3", "ovn-ctl start_northd")
+    for port, files in ((6641, ("northbound", "northbound")), (6642, ("host", "central"))):
+        site.until("central3", f"ss -Hltn | grep ':{port} '")
+        site.run("host1", f"! ovsdb-client --timeout=10 {AS_CLIENT.format(*files)} list-dbs ssl:192.0.2.3:{port}")
+
+
+def test_member_that_has_just_been_cut_off_neither_revokes_nor_invites(site):
+    grow(site)
+    site.invite_host("host1")
+    site.until("central3", "ovn-ctl list-certificates | grep host1")
+    for command in ("remove-host host1", "invite host2"):
+        site.until("central3", SYNC)
+        site.run("central3", CUT_OFF)
+        assert "no majority" in site.run("central3", f"! ovn-ctl {command}")
+        site.run("central3", "nft delete table ip cut")
+    site.until("central3", SYNC)
+    assert "host1: valid until" in site.run("central3", "ovn-ctl list-certificates")
+    assert site.run("central3", "ovn-ctl list-invitations") == ""
 
 
 def test_all_members_renew_and_a_remote_that_was_set_by_hand_stays(site):

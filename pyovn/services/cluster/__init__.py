@@ -12,7 +12,8 @@ never reach it, and each member runs these daemons (`daemons.py`):
 
 The file of `member.py` makes a machine a member. Every member has the keys of both CAs, which travel only in the answer
 to its invitation. The databases hold no secret, only the public records of `shared_records.py`. The daemon `ovn-member`
-(`upkeep.py`) keeps those records and the member's files in step.
+(`upkeep.py`) keeps those records and the member's files in step, and opens the ports for hosts and clients once the
+member knows all revocations.
 
 `growth.py` adds members, and `removal.py` removes them. Each command can be run again after an interruption.
 """

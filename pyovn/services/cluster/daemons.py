@@ -29,7 +29,8 @@ def server_settings(settings: Settings, folders: Folders, member: Member) -> Set
     authorities = Authorities.of(folders)
     options = {
         "cluster-server": settings["cluster-server"] if "cluster-server" in settings.given else member.server,
-        # The relay opens the listeners of the table Connection.
+        # `ovn-member` opens the listeners of the tables Connection, and the southbound ones only in the relay.
+        "db-nb-use-remote-in-db": "no",
         "db-sb-use-remote-in-db": "no",
         **_tls("ovn-nb-db", authorities, NorthboundClients(authorities).ca_cert),
         **_tls("ovn-sb-db", authorities, authorities.ca_cert(CENTRAL)),
@@ -56,6 +57,7 @@ def relay(settings: Settings, folders: Folders) -> Daemon:
     """The relay that serves the hosts. It has the files of any other relay, but belongs to the central node's unit."""
     authorities = Authorities.of(folders)
     options = {
+        "db-sb-relay-use-remote-in-db": "no",
         "db-sb-relay-remote": f"unix:{settings['db-sb-sock']}",
         **_tls("ovn-sb-relay-db", authorities, authorities.ca_cert(HOSTS)),
     }

@@ -177,7 +177,8 @@ def end_membership(settings: Settings, folders: Folders) -> None:
 def forget_cluster(settings: Settings, address: str) -> None:
     """Delete the shared records of a former cluster, and direct the hosts to the single node at `address`."""
     southbound = Southbound(settings)
-    kinds = shared_records.REVOKED, shared_records.ISSUED, shared_records.CLIENT, MEMBER, GlobalIds.ovn_remotes
+    of_certificates = shared_records.REVOKED, shared_records.ISSUED, shared_records.CLIENT
+    kinds = *of_certificates, shared_records.CONTACT, MEMBER, GlobalIds.ovn_remotes
     records = [key for key in read_records(southbound) if key.startswith(kinds)]
     port = southbound.port_for_hosts(address) if address else 0
     write_records(southbound, {GlobalIds.ovn_remotes: tls_remote(address, port)} if port else {}, records)

@@ -5,6 +5,7 @@
     ovn-client-cms.77A1…    = "-----BEGIN CERTIFICATE…"    the CA of a northbound client
     ovn-member-192.0.2.2    = "central2"                   a member's name
     ovn-renewed             = "1799215300"                 the time of the last `renew-central`
+    ovn-contact             = "1799215400123456789"        the time at which a member last proved its majority
     ovn-remotes             = "ssl:192.0.2.1:6642,…"       the remotes that hosts follow
 
 Each member also has the first three kinds in its files. These records only grow, so `exchange` merges the two sides in
@@ -15,6 +16,7 @@ it.
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Collection, Iterator, Mapping
 
 from pyovn.cli import operations as ops
@@ -29,6 +31,7 @@ ISSUED = "ovn-issued-"
 CLIENT = "ovn-client-"
 MEMBER = "ovn-member-"
 RENEWED = "ovn-renewed"
+CONTACT = "ovn-contact"
 
 
 def read_records(southbound: Southbound) -> dict[str, str]:
@@ -41,6 +44,15 @@ def write_records(southbound: Southbound, changed: Mapping[str, str], deleted: C
         delete = ["external_ids", "delete", ["set", [*{*changed, *deleted}]]]
         insert = ["external_ids", "insert", ["map", [*changed.items()]]]
         southbound.transact(ops.mutate("SB_Global", (), delete, insert))
+
+
+def catch_up(southbound: Southbound) -> None:
+    """Wait until this member has all earlier changes of its cluster; `ServiceError` if it has no majority.
+
+    Only a write shows that. A member answers a read from its own copy, and notices only after some seconds that it has
+    been cut off.
+    """
+    write_records(southbound, {CONTACT: str(time.time_ns())})
 
 
 def with_prefix(records: Mapping[str, str], prefix: str) -> dict[str, str]:

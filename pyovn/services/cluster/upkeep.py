@@ -11,6 +11,7 @@ import time
 from contextlib import suppress
 
 from pyovn.cli.services import ovn
+from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings
 from pyovn.cli.services.units import UPKEEP
 from pyovn.core.management import SET_REMOTES
@@ -20,7 +21,7 @@ from pyovn.runtime.certificates import Revocation, read_certificate
 from pyovn.schemas.sb_settings import GlobalIds
 from pyovn.services import commands, renewal, service
 from pyovn.services.authorities import CENTRAL, HOSTS, Authorities
-from pyovn.services.cluster import shared_records
+from pyovn.services.cluster import daemons, shared_records
 from pyovn.services.cluster.member import CLIENT_PORTS, DATABASES, Member, need_member, write_member
 from pyovn.services.cluster.shared_records import MEMBER, RENEWED, read_records, with_prefix, write_records
 from pyovn.services.cluster.status import addresses_in, has_left, status_of
@@ -30,6 +31,7 @@ from pyovn.services.southbound import Database, Southbound
 
 RENEWAL_S = 90 * 86400
 """A member renews its certificates this long before one expires, which is before `pyovn doctor` warns."""
+PATIENCE_S = 1.0
 
 log = logging.getLogger("member")
 
@@ -59,8 +61,15 @@ class Upkeep:
         if status.fault or not status.leader:
             self._renew({})
             return
+        missing = self._missing_remotes()
+        if missing:
+            shared_records.catch_up(self._southbound)
         records = read_records(self._southbound)
         self._exchange(records)
+        for server, remote in missing:
+            # A server refuses until it has its database.
+            with suppress(commands.ServiceError):
+                service.ask(server, "ovsdb-server/add-remote", remote, patience_s=PATIENCE_S)
         member = self._follow_members(member, status)
         self._publish(member, status, records)
         self._renew(records)
@@ -71,6 +80,23 @@ class Upkeep:
         write_member(self._folders, member._replace(has_left=True))
         paths = [f"--{name}={self._settings[name]}" for name in self._settings.given]
         commands.run_apart("ovn-ctl", "stop_northd", *paths, log=f"{self._folders.logs}/{UPKEEP}.log")
+
+    def _missing_remotes(self) -> list[tuple[Daemon, str]]:
+        """The servers for clients and hosts that do not listen yet, each with the remote that it lacks.
+
+        They start like that, because certificates may have been revoked while this member was down.
+        """
+        wanted = (
+            (Database(self._settings, "nb").server, "db:OVN_Northbound,NB_Global,connections"),
+            (daemons.relay(self._settings, self._folders), "db:OVN_Southbound,SB_Global,connections"),
+        )
+        missing = []
+        for server, remote in wanted:
+            # A server that is stopped or busy must not hold up the rest of the round.
+            with suppress(commands.ServiceError):
+                if remote not in service.ask(server, "ovsdb-server/list-remotes", patience_s=PATIENCE_S).split():
+                    missing.append((server, remote))
+        return missing
 
     def _exchange(self, records: dict[str, str]) -> None:
         authorities = self._authorities
@@ -140,5 +166,5 @@ class Upkeep:
             # If it is stopped, busy or upstream's, try again in the next round. It gets the list at its start too.
             with suppress(commands.ServiceError):
                 remotes = (member.remotes(CLIENT_PORTS[name]) for name in DATABASES)
-                service.ask(northd, SET_REMOTES, *remotes, patience_s=1.0)
+                service.ask(northd, SET_REMOTES, *remotes, patience_s=PATIENCE_S)
                 self._told_northd = state
