@@ -108,11 +108,11 @@ test-dist: dist  ## Build the release files, and test each
 	$(BIN)/python -m pytest tests/release
 
 # All files of a release, in dist/. This needs Debian 12 on x86-64, and compiles for some minutes.
-dist: $(VENV)/.developing  ## Build the release files
+dist: docs  ## Build the release files
 	sh release/build.sh dist $(CURDIR)/$(BIN)/python
 
 # The archive for /opt/pyovn, in dist/. It needs micromamba. PYOVN_COMPILED=0 leaves out the compiled modules.
-bundle:  ## Build the archive with its own Python
+bundle: docs  ## Build the archive with its own Python
 	$(PYTHON) release/bundle.py dist
 
 # The command `pyovn` as one file for this machine's architecture, in dist/. `make dist` builds it too.
@@ -129,7 +129,7 @@ unpack-bundle: $(BUNDLE)  ## Unpack the compiled bundle into build/bundle
 	@find build/bundle -name '*__mypyc.*.so' -path '*/site-packages/pyovn/*' | grep -q . || { echo "make: $(BUNDLE) is not compiled; delete it" >&2; exit 1; }
 
 $(BUNDLE): setup.py .python-version release/bundle.py release/installation.py launchers/bundled.sh $(shell find pyovn -type f ! -name '*.so' ! -name '*.pyc' 2>/dev/null)
-	$(PYTHON) release/bundle.py dist
+	$(MAKE) bundle
 
 # Real cloud software on real daemons, as root: CLOUDS=openstack chooses one. OVNKUBE is the directory with the programs of ovn-kubernetes.
 test-clouds: $(VENV)/.developing system  ## Test real cloud software, as root
@@ -158,11 +158,11 @@ test-previous: $(VENV)/.developing system  ## Compare with the previous release,
 	    tests/integration/test_gateway_copies.py -k earlier_release
 
 # The Debian package, in dist/. It needs micromamba. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
-deb:  ## Build the Debian package
+deb: docs  ## Build the Debian package
 	PYTHON=$(PYTHON) sh debian/build.sh dist
 
 # The Debian package that has only the command `pyovn`.
-deb-tools:  ## Build the Debian package of the tools alone
+deb-tools: docs  ## Build the Debian package of the tools alone
 	PYTHON=$(PYTHON) sh debian/build.sh dist pyovn-tools
 
 # An OCI image with the Debian package. BASE= names another base image, and PACKAGE= a package that is already built.

@@ -10,12 +10,13 @@ mkdir -p "$1"
 folder=$(realpath "$1")
 cd "$(dirname "$0")/.."
 export PYTHON="${PYTHON:-python$(cat .python-version)}"
+[ -e build/site/index.html ] || { echo "the manual has not been built; run \`make docs\` first" >&2; exit 1; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 mkdir "$work/pyovn"
-tar -c --exclude=__pycache__ --exclude='*.so' debian docs launchers pyovn release setup.py pyproject.toml LICENSE NOTICE ./*.md \
-    .python-version requirements-dev.txt tools/setup.py tools/pyproject.toml tools/LICENSE tools/NOTICE | tar -x -C "$work/pyovn"
+tar -c --exclude=__pycache__ --exclude='*.so' build/site debian docs launchers pyovn release setup.py pyproject.toml \
+    LICENSE NOTICE ./*.md .python-version requirements-dev.txt tools/setup.py tools/pyproject.toml tools/LICENSE tools/NOTICE | tar -x -C "$work/pyovn"
 "$PYTHON" -B -c 'from pyovn.runtime.commit import commit; print(commit())' >"$work/pyovn/pyovn/commit.txt"
 version=$("$PYTHON" -B -c 'import pyovn; print(pyovn.__version__)')
 if [ -e .git ]; then

@@ -3,7 +3,8 @@
     installation.py DIRECTORY PREFIX PROJECT
 
 DIRECTORY must not exist yet, and PREFIX is the place where it will be installed. PROJECT is a wheel, or a project of
-the checkout: `.` or `tools`. The project `.` is compiled, unless PYOVN_COMPILED=0.
+the checkout: `.` or `tools`. The project `.` is compiled, unless PYOVN_COMPILED=0. The installation also gets the
+manual, which `make docs` must have built.
 """
 
 import json
@@ -28,6 +29,7 @@ from pyovn.runtime.commit import record_commit  # noqa: E402
 PYTHON_VERSION = (ROOT / ".python-version").read_text().strip()
 PYTHON = f"python{PYTHON_VERSION}"
 PACKAGES = f"lib/{PYTHON}/site-packages"
+SITE = ROOT / "build/site"
 GLIBC = (2, 28)
 MACHINE = platform.machine()
 SOURCES = ("pyovn", "launchers", "tools", "setup.py", "pyproject.toml", "README.md", "LICENSE", "NOTICE")
@@ -179,6 +181,8 @@ def write_bytecode(build: Path, prefix: Path) -> None:
 def install(build: Path, prefix: Path, project: Path) -> None:
     if MACHINE not in ("x86_64", "aarch64") or not all(map(shutil.which, ("micromamba", "objdump", "strip"))):
         sys.exit("building pyovn with its own Python needs x86-64 or Arm64, micromamba and binutils")
+    if not (SITE / "index.html").exists():
+        sys.exit("the manual has not been built; run `make docs` first")
     with tempfile.TemporaryDirectory() as work:
         conda = Path(work, "conda")
         create_python(conda, prefix)
@@ -188,6 +192,7 @@ def install(build: Path, prefix: Path, project: Path) -> None:
         copy_terminals(conda, build)
         components = list(copy_licenses(conda, build))
     check_licenses(components)
+    shutil.copytree(SITE, build / "share/doc/pyovn/site")
     (build / "COMPONENTS").write_text(table_of(components))
     run("strip", "--strip-unneeded", *machine_code(build))
     write_bytecode(build, prefix)

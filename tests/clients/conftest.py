@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import sys
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -24,10 +25,16 @@ def package(tmp_path_factory):
     return build(folder, "pyovn")
 
 
+@cache
+def build_manual():
+    subprocess.run(["make", "-C", ROOT, "docs"], check=True)
+
+
 def build(folder, name):
     """Build a Debian package of this checkout; returns its file."""
     if not shutil.which("micromamba"):
         pytest.skip("needs micromamba, to build the package")
+    build_manual()
     env = os.environ | {"PYOVN_COMPILED": "0", "PYTHON": sys.executable}
     subprocess.run(["sh", ROOT / "debian/build.sh", folder, name], env=env, check=True)
     return next(folder.glob("*.deb"))
@@ -52,6 +59,7 @@ def bundle(tmp_path_factory):
         return Path(file).resolve()
     if not shutil.which("micromamba"):
         pytest.skip("needs micromamba, to build the bundle")
+    build_manual()
     subprocess.run(
         [sys.executable, ROOT / "release/bundle.py", folder], env=os.environ | {"PYOVN_COMPILED": "0"}, check=True
     )

@@ -36,6 +36,9 @@ fi
 
 mkdir -p "$work/source" "$root/source" "$root/etc/ssl/certs"
 git ls-files -z | xargs -0 cp --parents -P -t "$work/source"
+# The manual is the same for each architecture, so it is not built in the emulator.
+make docs
+cp --parents -r build/site "$work/source"
 cp -L /etc/resolv.conf /etc/hosts "$root/etc/"
 cp -L /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/"
 # shellcheck disable=SC2016  # expanded by the inner shell
@@ -48,7 +51,7 @@ unshare --map-root-user --mount sh -ec '
     inside="/usr/bin/env HOME=/root PATH=/usr/bin:/opt/micromamba/bin PYOVN_COMPILED=0"
     [ -x "$1/opt/python$3/bin/python$3" ] ||
         chroot "$1" $inside micromamba create --quiet --yes --prefix "/opt/python$3" --override-channels --channel conda-forge "python=$3" pip
-    chroot "$1" $inside make -C /source bundle tools-file PYTHON="/opt/python$3/bin/python$3"
+    chroot "$1" $inside make -C /source --old-file=docs bundle tools-file PYTHON="/opt/python$3/bin/python$3"
 ' - "$root" "$work/source" "$(cat .python-version)"
 
 mkdir "$work/files"

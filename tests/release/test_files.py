@@ -186,7 +186,7 @@ def test_bundle_is_one_directory_that_names_its_components(run, tmp_path):
     names = run("tar", "-tf", file(BUNDLE)).split()
     assert {name.partition("/")[0] for name in names} == {"pyovn"} and names[-1] == "pyovn/current"
     build = install(run, tmp_path, file(BUNDLE)).parent
-    assert int(run("du", "-sm", "pyovn").split()[0]) <= 118
+    assert int(run("du", "-sm", "--exclude=*/share/doc/pyovn/site", "pyovn").split()[0]) <= 118
     _, *components = map(str.split, file(COMPONENTS).read_text().splitlines())
     assert {"python", "openssl", "cryptography", "msgspec", "pyovn"} <= {name for name, *_ in components}
     assert [name for name, *_ in components if not any((build / "licenses" / name).iterdir())] == []
@@ -225,3 +225,17 @@ def test_debian_package_has_the_license_of_each_component(run, tmp_path, pattern
     _, *components = map(str.split, (licenses / "COMPONENTS").read_text().splitlines())
     assert {"python", "openssl", "msgspec"} <= {name for name, *_ in components}
     assert [name for name, *_ in components if not any((licenses / name).iterdir())] == []
+
+
+@pytest.mark.parametrize(
+    ("pattern", "site"),
+    [
+        (BUNDLE, "pyovn/current/share/doc/pyovn/site"),
+        ("pyovn_[0-9]*.deb", "root/usr/share/doc/pyovn/site"),
+        ("pyovn-tools_*.deb", "root/usr/share/doc/pyovn-tools/site"),
+    ],
+)
+def test_package_has_every_file_of_the_manual(run, tmp_path, pattern, site):
+    install(run, tmp_path, file(pattern))
+    assert (tmp_path / site / "index.html").exists()
+    run("diff", "--recursive", "--brief", ROOT / "build/site", f"{site}/")
