@@ -185,7 +185,8 @@ def _convert(file: File, say: Callable[[str], object]) -> None:
         say(f"{file.path} has schema {old}, which is newer than {new}; it is not converted.")
         return
     backup = _unused(f"{file.path}.backup{old}")
-    say(f"Converting {file.path} from schema {old} to {new}; {backup} keeps the old file.")
+    target = f"another variant of {new}" if new == old else new
+    say(f"Converting {file.path} from schema {old} to {target}; {backup} keeps the old file.")
     original = os.stat(file.path)
     _copy(file.path, backup)
     shutil.copystat(file.path, backup)

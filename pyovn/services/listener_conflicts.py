@@ -9,10 +9,12 @@ from __future__ import annotations
 import json
 import os
 from contextlib import suppress
+from tempfile import TemporaryDirectory
 
 from pyovn.cli.services.daemon import Daemon
 from pyovn.core.remote import Remote, RemoteError, parse_remote
 from pyovn.services.commands import ServiceError, run
+from pyovn.services.database_files import is_clustered
 
 _WILDCARDS = ("", "0.0.0.0", "::")
 
@@ -45,13 +47,24 @@ def _listeners(targets: list[str]) -> dict[str, Remote]:
 
 
 def _stored_targets(server: Daemon) -> list[str]:
-    """The targets in the table Connection. If the file cannot be read, a later step reports that."""
-    specs = [word.removeprefix("--remote=db:") for word in server.command if word.startswith("--remote=db:")]
-    if not specs or not server.file or not os.path.exists(server.file.path):
+    """The targets in the table Connection. If the file cannot be read, a later step reports that.
+
+    In a cluster they count even if the server itself does not open them, because `ovn-member` does.
+    """
+    if not server.file or not os.path.exists(server.file.path):
         return []
+    path = server.file.path
+    with suppress(ServiceError), TemporaryDirectory() as folder:
+        if is_clustered(path):
+            run("ovsdb-tool", "cluster-to-standalone", f"{folder}/copy.db", path)
+            return _targets_in(f"{folder}/copy.db")
+        if any(word.startswith("--remote=db:") for word in server.command):
+            return _targets_in(path)
+    return []
+
+
+def _targets_in(path: str) -> list[str]:
+    name = run("ovsdb-tool", "db-name", path).strip()
     select = {"op": "select", "table": "Connection", "where": [], "columns": ["target"]}
-    try:
-        printed = run("ovsdb-tool", "query", server.file.path, json.dumps([specs[0].partition(",")[0], select]))
-    except ServiceError:
-        return []
+    printed = run("ovsdb-tool", "query", path, json.dumps([name, select]))
     return [row["target"] for row in json.loads(printed)[0].get("rows", ())]

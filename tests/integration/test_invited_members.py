@@ -196,6 +196,14 @@ def test_member_that_has_just_been_cut_off_neither_revokes_nor_invites(site):
     assert site.run("central3", "ovn-ctl list-invitations") == ""
 
 
+def test_member_refuses_a_plain_listener_on_the_port_of_its_relay(site):
+    site.invite_host("host1")
+    site.add_member("central2")
+    restart = "! ovn-ctl restart_northd --db-sb-create-insecure-remote=yes"
+    assert "two listeners on port 6642" in site.run("central2", restart)
+    site.run("central2", SYNC)
+
+
 def test_all_members_renew_and_a_remote_that_was_set_by_hand_stays(site):
     site.invite_host("host1")
     site.run("host1", "ovn-ctl join ssl:192.0.2.1:6642")
