@@ -16,6 +16,7 @@ from tests.waiting import eventually
 HELD_S = 15
 """How long a fault lasts. A killed daemon is restarted after `RESTART_S`, as systemd would."""
 RESTART_S = 2
+COPIES = "ovn-copy-connections"
 UNNOTICED_S, RESTARTED_S, FAILOVER_S, OUT_S = 3, 10, 15, 2 * HELD_S + 10
 """Bounds of an outage. TCP doubles its pause after each loss, so its outage can be twice as long as the network's."""
 YIELDED_S, PROBED_S = 4, 10
@@ -215,10 +216,15 @@ def upgrade_from(previous, role):
         node.use_programs(None)
         with _upgraded(node):
             installations.assert_runs(node, None)
+            node.configure(COPIES, None)
             yield
 
     def install(cloud):
-        installations.replace_release(getattr(cloud, role), previous)
+        node = getattr(cloud, role)
+        if node is cloud.gateway:
+            # Without this setting, 26.3.12 would take the routers back without their connections.
+            node.configure(COPIES, "true")
+        installations.replace_release(node, previous)
 
     name = f"{role.capitalize()} upgraded from the previous release"
     return Fault(name, upgraded, 0, RESTARTED_S, RESTARTED_S, install)
