@@ -8,6 +8,7 @@ import re
 import select
 import signal
 import socket
+import subprocess
 import time
 from collections.abc import Callable, Container, Iterable, Iterator
 
@@ -32,8 +33,8 @@ from pyovn.runtime.process import preload
 from pyovn.runtime.process.descriptors import pidfd_open
 from pyovn.runtime.process.notify import notify
 from pyovn.runtime.process.pidfile import DaemonError, read_pidfile
-from pyovn.runtime.process.privileges import ids_of, raise_open_files_limit
-from pyovn.services.commands import ServiceError, output_of, program, run, spawn
+from pyovn.runtime.process.privileges import ids_of, need_readable_code, raise_open_files_limit
+from pyovn.services.commands import ServiceError, is_ours, output_of, program, run, spawn
 from pyovn.services.database_files import prepare_file, upgrade_cluster
 
 STEP_S = 0.05
@@ -74,11 +75,25 @@ def hand_over(user: str, *paths: str) -> None:
 
 
 def check_start(daemon: Daemon) -> None:
-    """Refuse a daemon whose program or user does not exist, or whose umask is malformed."""
+    """Refuse a daemon whose program or user does not exist, whose user cannot read it, or whose umask is malformed."""
     if "/" in daemon.command[0] and not os.path.exists(daemon.command[0]):
         raise ServiceError(f"{daemon.command[0]} is missing: clusters need Open vSwitch's own ovsdb-server")
     hand_over(daemon.user)
+    if daemon.user and os.geteuid() == 0 and is_ours(daemon.command[0]):
+        _need_readable_code(daemon.user)
     _umask(daemon.umask)
+
+
+def _need_readable_code(user: str) -> None:
+    uid, gid = ids_of(user)
+
+    def is_readable(file: str) -> bool:
+        return subprocess.call(("test", "-r", file), user=uid, group=gid, extra_groups=()) == 0
+
+    try:
+        need_readable_code(user, is_readable)
+    except DaemonError as error:
+        raise ServiceError(str(error)) from None
 
 
 class Preloaded:

@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+import pyovn
+
 PROGRAMS = ("ip", "ping", "dhclient", "ethtool")
 DEBIAN = Path(__file__).resolve().parents[2] / ".venv/debian/usr"
 """Where `make system` unpacks Debian's Open vSwitch and OVN. In /usr, the same names may be pyovn's own programs."""
@@ -42,3 +44,10 @@ def need(*programs: str) -> None:
     reason = missing(*PROGRAMS, *programs)
     if reason is not None:
         pytest.skip(reason)
+
+
+def closed_folders():
+    """The directories above Python and the package that other users cannot enter."""
+    named = [Path(path) for path in (sys.base_prefix, sys.prefix, pyovn.__file__)]
+    above = {parent for path in named for parent in (*path.parents, *path.resolve().parents)}
+    return sorted(str(folder) for folder in above if not folder.stat().st_mode & 1)

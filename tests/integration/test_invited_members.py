@@ -12,7 +12,7 @@ import pytest
 from tests.docs.pages import blocks
 from tests.docs.steps import play
 from tests.integration import readers
-from tests.integration.needs import OVSDB_SERVER, need
+from tests.integration.needs import OVSDB_SERVER, closed_folders, need
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
@@ -326,6 +326,8 @@ def test_hosts_keep_their_northbound_access_until_the_operator_ends_it(site):
 
 def test_two_members_join_at_once_with_ipv6_another_user_and_any_release_of_the_server(site):
     """With `PYOVN_REFERENCE`, the new members run that release's server."""
+    if closed_folders():
+        pytest.skip("needs a Python that other users can read")
     reference = os.environ.get("PYOVN_REFERENCE")
     server = f"--cluster-server={reference}/sbin/ovsdb-server" if reference else SERVER
     for number, name in enumerate(("central1", "central2", "central3", "host1"), 1):

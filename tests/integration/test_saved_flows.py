@@ -10,7 +10,7 @@ import pytest
 
 from pyovn.services import saved_flows
 from tests.integration.dummy_host import DUMMY, Host
-from tests.integration.needs import DEBIAN, OPEN_VSWITCH
+from tests.integration.needs import DEBIAN, OPEN_VSWITCH, closed_folders
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.long, pytest.mark.integration]
@@ -136,7 +136,10 @@ def test_controller_that_connected_before_the_restore_is_disconnected(host):
 
 
 def test_restart_with_a_bad_option_stops_nothing(host):
-    for option in ("--ovs-user=no-such-user", "--ovs-vswitchd-umask=9", "--external-id=key"):
+    options = ["--ovs-user=no-such-user", "--ovs-vswitchd-umask=9", "--external-id=key"]
+    if closed_folders():
+        options.append("--ovs-user=nobody")
+    for option in options:
         done = host.ctl("restart", option)
         assert (done.returncode, done.stdout, done.stderr.count("\n")) == (1, "", 1)
 

@@ -15,9 +15,8 @@ from pathlib import Path
 
 import pytest
 
-import pyovn
 from pyovn.cli.services.units import units
-from tests.integration.needs import SYSTEM_PATH, need
+from tests.integration.needs import SYSTEM_PATH, closed_folders, need
 from tests.runtime.processes import Place, command
 from tests.waiting import PATIENCE_S, eventually
 
@@ -184,14 +183,6 @@ for file in /run/*/RUN/*.pid; do echo "${file##*/}" $(awk '/^(Uid|CapEff|CapPrm)
 grep -h 'Permission denied\\|not permitted' /run/*/LOG/*.log || true
 find /run/*/RUN /run/*/DB -name '*lock*' ! -user nobody -printf '%p is denied to the user\\n'
 """  # noqa: E501
-
-
-def closed_folders():
-    """The directories above Python and the package that other users cannot enter."""
-    above = {
-        parent for path in (sys.base_prefix, sys.prefix, pyovn.__file__) for parent in Path(path).resolve().parents
-    }
-    return sorted(str(folder) for folder in above if not folder.stat().st_mode & 1)
 
 
 def on_private_machine(script):

@@ -9,7 +9,7 @@ import pwd
 import resource
 import signal
 import struct
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from pyovn.runtime.libc import libc
 from pyovn.runtime.process.pidfile import DaemonError
@@ -70,9 +70,13 @@ def become(user: str, capabilities: Iterable[int] = (), *, passes_on: bool = Fal
                     call("prctl", PR_CAP_AMBIENT, *map(ctypes.c_ulong, (PR_CAP_AMBIENT_RAISE, number, 0, 0)))
     except OSError as error:
         raise DaemonError(f"user {user}: {error.strerror}, aborting.") from None
-    # Check that the new user can read Python and pyovn, because modules are still imported later.
+    need_readable_code(user, lambda file: os.access(file, os.R_OK))
+
+
+def need_readable_code(user: str, is_readable: Callable[[str], bool]) -> None:
+    """Check that a daemon's user can read Python and pyovn, because modules are still imported after its start."""
     for file in (os.__file__, __file__):
-        if not os.access(file, os.R_OK):
+        if not is_readable(file):
             raise DaemonError(
                 f"user {user} cannot read {os.path.dirname(file)}; "
                 "install pyovn and Python where it can, such as in /opt"
