@@ -14,7 +14,9 @@ from pyovn.controller.copying.items import NO_ZONE, Item, Kind
 from pyovn.controller.copying.originals import Originals
 
 HURRY_S = 3.0
-"""How long a gateway keeps the pace, and waits for answers."""
+"""How long a gateway waits for answers."""
+PACE_S = 10.0
+"""How long it keeps the pace. That includes the wait, and the move itself, which takes seconds on a busy gateway."""
 
 
 class _Step(Enum):
@@ -33,7 +35,8 @@ class Hurry:
         self._new_askers: set[str] = set()
         self._askers: set[str] = set()
         """The peers that get their answer when this gateway has caught up."""
-        self._ends_at = 0.0
+        self._waits_until = 0.0
+        self._hurries_until = 0.0
 
     @property
     def is_ready(self) -> bool:
@@ -64,14 +67,13 @@ class Hurry:
             self._step = _Step.NO_MOVE
         elif begins:
             self._step = _Step.CATCHES_UP
-            self._ends_at = now + HURRY_S
-        elif is_answered or now >= self._ends_at:
+            self._waits_until = now + HURRY_S
+        elif is_answered or now >= self._waits_until:
             self._step = _Step.READY
 
-        if self._new_askers and self._step in (_Step.NO_MOVE, _Step.READY):
-            self._ends_at = now + HURRY_S
         if begins or self._new_askers:
+            self._hurries_until = now + PACE_S
             self._askers |= self._new_askers
             self._new_askers.clear()
             originals.catch_up()
-        originals.hurries = now < self._ends_at
+        originals.hurries = now < self._hurries_until
