@@ -49,9 +49,7 @@ OWNERS = {
     "PortNumbers": Allowance("the numbers of deleted ports wait in a queue of at most 32,767", extra=200 * KB),
     "DatapathKeys._resting": Allowance("the last 500 freed keys rest", extra=100 * KB),
     "Ofproto.recirc_points": Allowance("unused ids are looked for only when there are 100", extra=100 * KB),
-    "Connection._recent": Allowance(
-        "it keeps up to 256 requests, which an error may quote", extra=300 * KB
-    ),
+    "Connection._recent": Allowance("it keeps up to 256 requests, which an error may quote", extra=300 * KB),
     "Connection._earlier": Allowance("it has the 256 requests before those", extra=300 * KB),
     "RecircPoint.origin": Allowance("it belongs to those unused ids", extra=100 * KB),
     "pyovn.ovsdb.data.batch._writing": Allowance("an encoder for each set of columns that was written", extra=200 * KB),
