@@ -81,6 +81,12 @@ def test_a_suite_during_which_the_checkout_changes_has_not_passed(check):
 
 
 @pytest.mark.long
+def test_modules_are_compiled_again_after_a_suite_that_removes_them(check):
+    assert check("--only", "test-dist", "test-uplinks")[1] == ["test-dist sources", "test-uplinks compiled"]
+    assert Path("modules").read_text() == "sources\n"
+
+
+@pytest.mark.long
 def test_suite_without_its_input_is_skipped_until_it_has_it_and_only_it_gets_the_reference(check, monkeypatch):
     status, ran, table = check("--only", "test-reference", "test-upstream")
     assert (status, ran, table["test-upstream"][2:]) == (1, [], ["skipped", "", "needs OVS_TREE and OVN_TREE"])

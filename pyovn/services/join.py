@@ -145,7 +145,10 @@ def apply_as[Answer: (Welcome, MemberWelcome)](kind: type[Answer], token: Token,
         application = Application(token.secret, request)
         return exchange(kind, (token.address, token.port), client_context(), application, token.fingerprint)
     except ConnectionRefusedError:
-        reasons = "the token has been used or cancelled, or has expired, or the southbound database is down or restarts"
+        reasons = (
+            "the token has been used, has been cancelled or has expired, "
+            "or the southbound database is down or is restarting"
+        )
         raise ServiceError(
             f"there is no unused invitation at port {token.port} of {token.address}: {reasons}"
         ) from None
