@@ -222,7 +222,7 @@ bench: $(VENV)/.developing  ## Run all benchmarks
 	for file in $(filter-out bench/headline.py,$(wildcard bench/*.py)); do $(BIN)/python $$file || exit 1; done
 
 # Measures the tables of the manual and the README, and writes them. It needs root, an idle machine and PYOVN_REFERENCE.
-figures: system compiled  ## Measure the manual's tables again
+figures: system-kernels compiled  ## Measure the manual's tables again; FIGURES='--rounds 3 TABLE...' chooses some
 	$(BIN)/python bench/headline.py --write $(FIGURES); status=$$?; $(MAKE) pure; exit $$status
 
 # Seeded histories of a whole cloud under faults; a failure is shrunk and printed as a command that replays it.

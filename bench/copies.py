@@ -1,6 +1,6 @@
 """Measure what `ovn-copy-connections` costs two gateways, and how long the first copy takes.
 
-    python bench/copies.py [--seconds N] [--short N] [--kernel KERNEL] [CONNECTIONS]
+    python bench/copies.py [--seconds N] [--short N] [--kernel KERNEL] [--json] [CONNECTIONS]
 
 It needs root, and runs real daemons in network namespaces, on eBPF or the kernel module. The lasting connections are
 written straight into the active gateway's table. The short ones are real, and pass its SNAT. The CPU time is that of
@@ -13,6 +13,7 @@ a core means ten million instructions a second. A real core runs several times a
 from __future__ import annotations
 
 import argparse
+import json
 import os
 import shlex
 import socket
@@ -134,7 +135,7 @@ def cpu_s(gateway: Host) -> float:
     return ticks / os.sysconf("SC_CLK_TCK")
 
 
-def report_load(net: Gateways, title: str, seconds: float, rate: int) -> None:
+def report_load(net: Gateways, title: str, seconds: float, rate: int) -> dict[str, float]:
     with short_connections(net.vms[Router(0)], net.outside, rate) as made:
         time.sleep(3)
         before = [cpu_s(gateway) for gateway in net.gateways]
@@ -146,6 +147,7 @@ def report_load(net: Gateways, title: str, seconds: float, rate: int) -> None:
             f"{active:.1f} % of a core on the active gateway, {standby:.1f} % on the standby",
             flush=True,
         )
+    return {"active gateway, % of a core": active, "standby, % of a core": standby}
 
 
 def bfd_flaps(net: Gateways) -> str:
@@ -190,6 +192,8 @@ def first_copy(net: Gateways, count: int) -> None:
 
 def run_in_guest(options: argparse.Namespace) -> None:
     own = [sys.executable, "bench/copies.py", f"--short={options.short}", f"--seconds={options.seconds}"]
+    if options.json:
+        own.append("--json")
     # The guest has little memory, so its default table is too small.
     size = 4 * options.connections
     script = f"""
@@ -206,6 +210,7 @@ def main() -> None:
     parser.add_argument("--short", type=int, default=1000, help="short connections a second")
     parser.add_argument("--seconds", type=float, default=30)
     parser.add_argument("--kernel")
+    parser.add_argument("--json", action="store_true", help="end with the CPU times as JSON")
     options = parser.parse_args()
     if options.kernel and not has_module():
         run_in_guest(options)
@@ -220,9 +225,11 @@ def main() -> None:
         net.await_service_by(net.first)
         net.central.nbctl("--wait=hv lr-nat-del r0 -- lr-nat-add r0 snat 172.24.64.1 10.0.0.0/16")
         fill(net.first, options.connections)
-        report_load(net, "Without copies", options.seconds, options.short)
+        without_copies = report_load(net, "Without copies", options.seconds, options.short)
         first_copy(net, options.connections)
-        report_load(net, "With copies", options.seconds, options.short)
+        with_copies = report_load(net, "With copies", options.seconds, options.short)
+    if options.json:
+        print(json.dumps({"with copies": with_copies, "without copies": without_copies}))
 
 
 if __name__ == "__main__":

@@ -1,10 +1,11 @@
-"""Prints the guard's cost for each frame, from a VM's TAP device through a stateful ACL to a veth device.
+"""Prints the guard's cost for each frame, from a VM's TAP device through a stateful ACL to a veth device, as JSON.
 
     tests/kernels/run.sh 6.12 bash -c 'modprobe -a openvswitch tun && $PYTHON -m tests.guests.cost'
 
 The unit is nanoseconds. In QEMU, run.sh makes each instruction take one.
 """
 
+import json
 import os
 import statistics
 import tempfile
@@ -41,6 +42,7 @@ def cost_of(host, sent):
 
 
 def main():
+    costs = {}
     with tempfile.TemporaryDirectory() as folder, closing(GuestHost(Path(folder), "module")) as host:
         host.start()
         host.enforce(ACLS["stateful"])
@@ -52,7 +54,8 @@ def main():
                 remove_guard()
             for name, sent in FRAMES.items():
                 plain = cost_of(host, sent)
-                print(f"{name}: {plain} without the guard, {guarded[name] - plain} added")
+                costs[name] = {"without the guard": plain, "added": guarded[name] - plain}
+    print(json.dumps(costs))
 
 
 if __name__ == "__main__":

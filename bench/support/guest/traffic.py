@@ -1,11 +1,13 @@
 """The part of module.py that runs in the guest: `traffic.py REFERENCE FOLDER OFPORT…`.
 
-The guest's clock advances one nanosecond per instruction, whichever process executes it.
+The guest's clock advances one nanosecond per instruction, whichever process executes it. The last line of the output
+repeats the figures as JSON, for `make figures`.
 """
 
 from __future__ import annotations
 
 import ctypes
+import json
 import os
 import select
 import socket
@@ -164,6 +166,7 @@ def main() -> None:
             f"{name:45}{value:14,.0f}"
             + (f"{theirs[name]:14,.0f}{value / theirs[name]:8.2f} x" if name in theirs else "")
         )
+    print(json.dumps(dict(zip(SWITCHES, (ours, theirs)))))
 
 
 if __name__ == "__main__":

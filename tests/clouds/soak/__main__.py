@@ -3,10 +3,13 @@
 It fails on a forbidden packet, a traceback, a broken connection, an outage beyond its fault's bound, a change without
 effect, a router that moves although no gateway has a fault, a false alarm of `pyovn doctor`, flows that differ from
 those after a fresh start, and a daemon that keeps growing. Its files stay in build/clouds/soak.
+
+The last line of a complete run has the outages as JSON, for `make figures`.
 """
 
 import argparse
 import contextlib
+import json
 import os
 import subprocess
 import sys
@@ -148,6 +151,9 @@ class Soak:
         self._complain(line for node in self._cloud.nodes for line in checks.crashes(node))
         self._has_finished = True
 
+    def longest_outages(self):
+        return {name: {"open": open_s, "new": new_s} for name, (open_s, new_s, _) in self._worst.items()}
+
     def report(self, faults):
         print(
             "\n| Fault | Open connections (s) | New connections and DHCP (s) | A change reaches all hosts (s) |\n"
@@ -252,6 +258,7 @@ def main():
             soak.rest()
             soak.suffer(fault)
         soak.finish()
+    print(json.dumps(soak.longest_outages()))
     return 1 if soak.complaints else 0
 
 

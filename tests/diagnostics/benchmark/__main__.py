@@ -5,7 +5,8 @@
     sum FILE...
     replay FILE SEED NUMBER [COMMAND...]
 
-`Trial.is_quick` explains the difference between `run` and `quick`.
+`Trial.is_quick` explains the difference between `run` and `quick`. Both print one JSON record on each line. The last
+record has the scores for `make figures`.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from pathlib import Path
 from tests.diagnostics.benchmark import sites, tools
 from tests.diagnostics.benchmark.forks import Crash, in_fork
 from tests.diagnostics.benchmark.generate import Mistake
-from tests.diagnostics.benchmark.score import summary
+from tests.diagnostics.benchmark.score import scores, summary
 from tests.diagnostics.benchmark.trial import Trial
 
 MISTAKES_FOR_EACH_SEED = 32
@@ -34,15 +35,15 @@ def _import_tools() -> None:
             importlib.import_module(module.name)
 
 
-def _run_seed(seed: int, count: int, is_quick: bool) -> int:
-    """Print the records of one seed. Returns the number of its mistakes."""
+def _run_seed(seed: int, count: int, is_quick: bool) -> list[dict]:
+    """Print the records of one seed. Returns those of its mistakes."""
     gc.enable()
     trial = Trial(sites.build(seed), seed, is_quick=is_quick)
     print(json.dumps(trial.prepare()), flush=True)
-    kept = 0
+    kept = []
     for case in trial.cases(count):
         print(json.dumps(case), flush=True)
-        kept += 1
+        kept.append(case)
     return kept
 
 
@@ -51,13 +52,16 @@ def _run(
 ) -> None:
     """Run the seeds, until one of them has brought the number of mistakes to `total`."""
     _import_tools()
+    cases = []
     for seed in seeds:
         try:
-            total -= in_fork(_run_seed, seed, count, is_quick, limit_s=0)
+            cases += in_fork(_run_seed, seed, count, is_quick, limit_s=0)
         except Crash as crash:
             print(json.dumps({"seed": seed, "crash": str(crash)}), flush=True)
-        if total <= 0:
-            return
+        if len(cases) >= total:
+            break
+    if cases:
+        print(json.dumps({"scores": scores(cases)}))
 
 
 def _read(names: list[str]) -> list[dict]:
@@ -89,9 +93,8 @@ def main(action: str, *words: str) -> None:
     elif action == "sum":
         print(*summary(_read(list(words))), sep="\n")
     else:
-        (case,) = (
-            each for each in _read([words[0]]) if (each["seed"], each.get("number")) == (int(words[1]), int(words[2]))
-        )
+        wanted = (int(words[1]), int(words[2]))
+        (case,) = (each for each in _read([words[0]]) if (each.get("seed"), each.get("number")) == wanted)
         _replay(case, list(words[3:]))
 
 

@@ -23,6 +23,10 @@ NAMED = "named"
 EXACT = "fix: restores the original rows"
 PASSES = "fix: only lets the traffic pass"
 HARM = "harm by a fix without the label of a guess"
+BLANKS = "fix: has blanks"
+GUESS = "guess: in the fix"
+HARM_BY_GUESS = "harm by a fix with the label of a guess"
+HARM_BY_SUGGESTION = "harm by a suggestion"
 RAW_FLOW = "raw logical flow"
 
 
@@ -128,7 +132,7 @@ def _outcome(answer: dict) -> str:
     if answer.get("owner"):
         return "fix: only the cloud's own command or advice, which was not run"
     if answer.get("blanks") or any(map(has_placeholder, answer.get("remedy", ()))):
-        return "fix: has blanks"
+        return BLANKS
     return "fix: none that can be run"
 
 
@@ -145,14 +149,14 @@ def marks(case: dict, answer: dict) -> set[str]:
         "named: by the suggestion's row": "suggestion" in answer and named,
         "named: by the first cause of --history": "cause" in answer and named,
         "named: only as the port of the changed interface": named and _is_port_of_interface(case, answer.get("row")),
-        "guess: in the fix": is_guess,
+        GUESS: is_guess,
         "guess: in the fix, which restores the original rows": is_guess and fix.get("is_exact"),
         "guess: a suggestion": "suggestion" in answer,
         "guess: a suggestion that restores the original rows": suggested.get("is_exact"),
         "guess: a suggestion that only lets the traffic pass": suggested.get("restores") and not suggested["is_exact"],
         HARM: _does_harm(fix) and not is_guess,
-        "harm by a fix with the label of a guess": _does_harm(fix) and is_guess,
-        "harm by a suggestion": _does_harm(suggested),
+        HARM_BY_GUESS: _does_harm(fix) and is_guess,
+        HARM_BY_SUGGESTION: _does_harm(suggested),
         RAW_FLOW: _FLOW.search(answer["sentence"]),
         "unknown": answer["verdict"] == "unknown",
     }
@@ -210,6 +214,24 @@ def _unchanged_networks(sites: list[dict]) -> Iterator[str]:
 
 def _counts(cases: list[dict], choose) -> Counter:
     return Counter(name for case in cases if "crash" not in case for name in marks(case, choose(case)))
+
+
+def _column_of_scores(counts: Counter, total: int) -> dict[str, float]:
+    shares = {"named": NAMED, "exact": EXACT, "passes": PASSES, "blanks": BLANKS, "guess": GUESS}
+    return {
+        "mistakes": total,
+        **{f"{name}, %": round(100 * counts[mark] / total) for name, mark in shares.items()},
+        "harmful guesses": counts[HARM_BY_GUESS] + counts[HARM_BY_SUGGESTION],
+        "harmful fixes": counts[HARM],
+    }
+
+
+def scores(cases: list[dict]) -> dict[str, dict[str, float]]:
+    """The figures that the manual shows."""
+    return {
+        "without the log": _column_of_scores(_counts(cases, without_log), len(cases)),
+        "with the log": _column_of_scores(_counts(cases, with_log), len(cases)),
+    }
 
 
 def summary(records: list[dict]) -> Iterator[str]:

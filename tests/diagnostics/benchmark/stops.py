@@ -8,9 +8,9 @@ frame has caused show which logical switches and routers it has entered.
 
 from __future__ import annotations
 
+import json
 import logging
 import sys
-from collections import Counter
 from collections.abc import Iterator
 from random import Random
 from typing import NamedTuple
@@ -142,13 +142,13 @@ def results(seed: int, count: int) -> Iterator[tuple[str, str]]:
 
 def main(seeds: str, count: str = "16") -> None:
     logging.getLogger().addHandler(logging.NullHandler())
-    totals = Counter()
+    totals = dict.fromkeys((AGREES, "differs", NOT_COMPARED), 0)
     for seed in range(*map(int, seeds.split(":"))):
         for result, description in results(seed, int(count)):
             totals[result if result in (AGREES, NOT_COMPARED) else "differs"] += 1
             if result != AGREES:
                 print(f"seed {seed}: {result}: {description}", flush=True)
-    print(dict(totals))
+    print(json.dumps(totals))
 
 
 if __name__ == "__main__":

@@ -4,10 +4,12 @@ python -m tests.diagnostics.reach.cloud_questions 0:300 [QUESTIONS_FOR_EACH_SEED
 
 The answers get a description of the outside, unless PYOVN_GUESS=1 is set.
 It prints each wrong answer, the number of each result, and the northbound columns and options that no cloud has set.
+The last line has the totals as JSON, for `make figures`.
 """
 
 from __future__ import annotations
 
+import json
 import os
 import re
 from collections import Counter
@@ -425,16 +427,25 @@ def _compare(wires, network, part, question):
     return _verdict(must, real), line
 
 
+def scores(results):
+    not_compared = {name: results[name] for name in ("unknown", "sometimes")}
+    wrong = sum(count for name, count in results.items() if name.startswith("wrong"))
+    return {"compared": results.total() - sum(not_compared.values()), "wrong": wrong, **not_compared}
+
+
 def main():
     unset = all_settings()
+    totals = Counter()
 
     def compare(seed, count):
         results, wrong, used = ask(seed, count, is_described="PYOVN_GUESS" not in os.environ)
         unset.difference_update(used)
+        totals.update(results)
         return results, wrong
 
     status = run_seeds(compare, 200, "questions")
     print("never set:", *sorted(unset))
+    print(json.dumps(scores(totals)))
     return status
 
 

@@ -213,7 +213,7 @@ def main():
     finally:
         site.net.close()
         if records:
-            print(json.dumps(summary(records), indent=2))
+            print(json.dumps(summary(records)))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,1 @@
+"""The tables that `make figures` measures, and how they get into the manual."""
