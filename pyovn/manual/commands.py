@@ -18,8 +18,9 @@ _DETAILS: Mapping[str, Sequence[Part]] = {
     "preview": [_JSON],
     "apply": [Paragraph("The manual's pages `Topology files` and `Keeping a network in a file` have the details.")],
     "doctor": [Paragraph("pyovn-checks(7) describes each check.")],
+    "map": features.MAP,
     "traffic": features.TRAFFIC,
-    "metrics": [Paragraph("pyovn-alerts(7) lists the alerts and their metrics.")],
+    "metrics": [Paragraph("pyovn-alerts(7) lists the alerts and their metrics, and pyovn-traffic(1) the counters.")],
     "replace": [_JSON, *replacing.REPLACE],
     "restore": [_JSON, *replacing.RESTORE],
 }

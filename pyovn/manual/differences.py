@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.manual.page import Entry, Heading, Page, Paragraph
+from pyovn.manual.page import Heading, Page, Paragraph
 
 _PARTS = (
     Heading("DESCRIPTION"),
@@ -12,11 +12,6 @@ _PARTS = (
     ),
     Heading("OVN-NORTHD"),
     Paragraph(
-        "Once the network has had a host, tunnel keys are assigned in a cycle, so that a key is not reused at once. "
-        "The position is in `external_ids:ovn-last-tunnel-key` of `NB_Global` and of each switch and router. "
-        "These also have their own key in `ovn-tunnel-key`. Upstream's `ovn-northd` ignores both."
-    ),
-    Paragraph(
         "The keys of a switch's ports cycle up to 32,767 unless a host uses VXLAN. So if the first such host joins "
         "after a switch has had 2,047 ports, the newer ports need a `requested-tnl-key`. `pyovn problems` names them."
     ),
@@ -25,32 +20,6 @@ _PARTS = (
         "`options:prefix` or the router's last `options:prefix_delegation`. With pyovn's `ovn-controller`, it is also "
         "removed when its lease ends. A restarted `ovn-controller` or a new gateway does not know the lifetime, and "
         "keeps the prefix until the DHCPv6 server answers."
-    ),
-    Heading("OVN-CONTROLLER"),
-    Entry(
-        "Several routers share a provider network, and a frame arrives from another host's address in "
-        "ovn-chassis-mac-mappings",
-        "Restores the MAC address of the router port to which the frame was redirected (`redirect-type=bridged`), or "
-        "else of the one on the destination's subnet. If several ports or none fit, it prefers ports without a gateway "
-        "chassis, and then the lowest MAC address. Upstream uses one arbitrary router for all frames.",
-    ),
-    Entry(
-        "A port with parent_name has a requested-chassis other than its parent's host",
-        "Binds it with its parent. Upstream leaves it unbound.",
-    ),
-    Entry(
-        "Two ports of a switch have the same MAC or IP address",
-        "A port that is bound to a chassis gets the packets. If both are bound, the port whose flows reached the host "
-        "first gets them.",
-    ),
-    Entry(
-        "Several interfaces have the same iface-id",
-        "The interface with the highest OpenFlow port number is used, which is usually the newest.",
-    ),
-    Entry(
-        "The chassis name is set in several places",
-        "`--chassis` takes precedence, then the file `system-id-override` in `$OVN_SYSCONFDIR` (default `/etc`), then "
-        "`external_ids:system-id`.",
     ),
     Heading("OVSDB-SERVER"),
     Paragraph(
@@ -63,10 +32,6 @@ _PARTS = (
         "probe does not expire. The newline may also stand within a long message."
     ),
     Heading("OVS-VSWITCHD"),
-    Paragraph(
-        "With `vlan-limit=2`, a frame with two tags can get a third, except on eBPF, which drops it. Upstream removes "
-        "the innermost tag."
-    ),
     Paragraph(
         "A controller must resume a paused packet within a minute, because the switch keeps the continuation's state."
     ),
@@ -91,22 +56,6 @@ _PARTS = (
         "The upstream userspace datapath allows no connection then."
     ),
     Paragraph("If the `ofport_request` of a new port is already in use, the port gets another number and keeps it."),
-    Heading("CONNECTION TRACKING WITHOUT THE KERNEL MODULE"),
-    Entry(
-        "SCTP",
-        "Only ports are tracked. The timeout is 10 seconds until the first reply, then 210. "
-        "In Linux: states, verification tags and the checksum are checked.",
-    ),
-    Entry(
-        "GRE, UDP-Lite and DCCP",
-        "Tracked by addresses, with a timeout of 600 seconds. In Linux: tracked by key or ports, if the kernel was "
-        "built for that.",
-    ),
-    Heading("ALL PROGRAMS"),
-    Entry(
-        "The --db of ovn-nbctl or ovn-sbctl is a file, or has no colon",
-        "The program reads that database file, and refuses changes. Upstream fails to connect.",
-    ),
     Heading("OVS-OFCTL"),
     Paragraph(
         "`vlan_vid=5` means the same as `dl_vlan=5`. Upstream, it matches no packet unless it is written as "
@@ -132,10 +81,6 @@ _PARTS = (
     Paragraph(
         "As in OVN, a VLAN tenant switch with a load balancer and ACLs drops routed TCP replies from other hosts. "
         "Attach the load balancer only to the router. The switch's own VMs may then lose access to its VIPs."
-    ),
-    Paragraph(
-        "A restart of the Python datapath loses all tracked connections. "
-        "Most are picked up again, but those that came from outside through a load balancer can be reset."
     ),
     Paragraph(
         "`ovn-sbctl chassis-del` of a running host is a short failure of that host, as in OVN. Its routers fail over "

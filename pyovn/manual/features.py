@@ -1,12 +1,49 @@
-"""The special cases of features whose guides show only the usual use. Other modules add them to their pages."""
+"""The metrics and special cases of features whose guides show only the usual use.
+
+Other modules add them to their pages.
+"""
 
 from __future__ import annotations
 
 from pyovn.manual.page import Entry, Heading, Paragraph
 
 TRAFFIC = (
+    Heading("METRICS"),
+    Paragraph("""`pyovn metrics --traffic` exports these counters. A packet is new until its connection has had a
+        reply. Bytes include the Ethernet header, but no tunnel header."""),
+    Entry(
+        "ovn_port_packets_total, ovn_port_bytes_total",
+        "All frames that a port sends, even if they are dropped later, and the frames that are delivered to it.",
+    ),
+    Entry("ovn_port_security_dropped_packets_total", "Packets from or for a port that fail its `port_security`."),
+    Entry(
+        "ovn_port_policed_packets_total",
+        "Frames from a port that its ingress policing drops. Upstream's switch counts them only with DPDK.",
+    ),
+    Entry(
+        "ovn_gateway_port_packets_total, ovn_gateway_port_bytes_total",
+        "Unicast frames for a router or its floating IPs, and all frames that it sends to the physical network.",
+    ),
+    Entry(
+        "ovn_floating_ip_packets_total, ovn_floating_ip_bytes_total",
+        "IP packets for and from a floating IP, even if an ACL drops them later.",
+    ),
+    Entry(
+        "ovn_vip_new_packets_total, ovn_backend_new_packets_total",
+        "The new packets to a VIP, and those that it has sent to each backend. With upstream's switch, the "
+        "backends of a VIP that has more than 400 are not counted.",
+    ),
+    Entry(
+        "ovn_acl_packets_total, ovn_acl_new_packets_total",
+        "The packets that an ACL has decided, and the new ones that it has allowed. Replies of tracked connections"
+        " do not count.",
+    ),
+    Entry(
+        "ovn_qos_packets_total, ovn_qos_dropped_packets_total",
+        "The packets that match a QoS rule with a rate limit, and those of them that the limit drops.",
+    ),
     Heading("PORTS"),
-    Paragraph("""A packet that the sender's device has not yet split into segments counts once, with one header."""),
+    Paragraph("""A GSO packet counts once, with one header."""),
     Paragraph("""VMs, containers and local ports such as Neutron's metadata port have counters. A virtual port's
         packets count for its parent."""),
     Paragraph("""A `localnet` port has counters too. There, `in` means from the physical network, and each host
@@ -67,6 +104,29 @@ TRAFFIC = (
         of pyovn's `ovn-controller`, a backend can likewise show the counts of another. The exporter leaves such
         counts out."""),
 )
+MAP = (
+    Heading("METRICS"),
+    Paragraph("The server has these metrics for Prometheus at `/metrics`."),
+    Entry("ovn_database_connected{database}", "Whether the database is reachable."),
+    Entry(
+        "ovn_configuration_number{at}",
+        "The latest configuration number (`nb_cfg`) in the northbound database, in the southbound database, and on"
+        " all hosts.",
+    ),
+    Entry(
+        "ovn_chassis_info{chassis, hostname}, ovn_chassis_ports{chassis}", "The hosts, and the number of ports on each."
+    ),
+    Entry(
+        "ovn_chassis_configuration_number{chassis}, ovn_chassis_configuration_timestamp_seconds{chassis}",
+        "The configuration number that a host has applied, and when it did.",
+    ),
+    Entry("ovn_logical_switches, ovn_logical_routers, ovn_ports{state}", "The size of the logical network."),
+    Entry("ovn_problems{table, kind}", "Northbound rows that are invalid (`mistake`) or have no effect yet (`idle`)."),
+    Entry(
+        "ovs_interface_receive_bytes_total{device, port} and others",
+        "Traffic, drops and errors of this host's interfaces.",
+    ),
+)
 CNI = (
     Heading("COMMANDS OF THE CONTAINER RUNTIME"),
     Entry(
@@ -113,12 +173,6 @@ LIMITS = (
         break the host. Examples are `stop HOST DAEMON`, `links HOST down`, and `systemctl stop` or `ovs-vsctl set`
         in the host's shell. A command that may cut off the databases on `central` starts all VMs. A program that
         changes a host through the lab's sockets starts none."""),
-    Paragraph("""A VM first starts with the settings that it had when the copy was made, even if you have changed
-        its port since, or if DHCP would give it none."""),
-    Heading("THE LAB'S SHELL"),
-    Paragraph("""The shell refuses the syntax of bash that it lacks. But it does not expand braces in a word that
-        has `=`, because such a word is usually a map for `ovs-vsctl`. In `${NAME:-"a  b"}` without quotes around
-        it, the inner quotes do not prevent the splitting into words."""),
     Heading("GATEWAYS THAT YIELD OR COPY CONNECTIONS"),
     Paragraph("""A standby installs a port's flows only when it takes over, if it is an external port or has
         `redirect-type=bridged`. So it does for some routers if more than 30 pairs of a gateway and a set of physical
@@ -142,6 +196,4 @@ LIMITS = (
     Paragraph("""A witness does not count if the backend's host reports the same session as down, or has applied a
         newer `nb_cfg` than the witness. So a host that has lost only its tunnels keeps its backends, if it runs
         pyovn's `ovn-controller`."""),
-    Paragraph("""A witness does not count if it has lost more than half of its sessions, because it may be cut off
-        itself. Nor does one that seems dead to another host, because its report may be old."""),
 )

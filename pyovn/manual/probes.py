@@ -66,7 +66,7 @@ _PARTS = (
     ),
     Entry(
         "It was sent out of an uplink",
-        "ARP requests ask for the next hop, from the router's or VM's MAC address and from the card's own. They show "
+        "ARP requests ask for the next hop, from the router's or VM's MAC address and from the NIC's own. They show "
         "a missing VLAN or next hop, a hypervisor that filters MAC addresses, a stale or wrong static MAC binding, or "
         "a second owner of the address.",
     ),
@@ -150,7 +150,7 @@ _PARTS = (
     Entry(
         "Devices",
         "The sender needs a kernel device, so vhost-user ports cannot send. "
-        "Replies that a card offloads are not captured.",
+        "Replies that a NIC offloads are not captured.",
     ),
     Entry(
         "IPsec",

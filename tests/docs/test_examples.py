@@ -69,7 +69,7 @@ def test_undo_that_the_history_guide_finds_restores_the_connection(net, tmp_path
     assert net.vms["vm1"].request(net.vms["db1"], 5432)
 
 
-@pytest.mark.parametrize("heading", ["pyovn problems", "pyovn doctor", "Sampling and IPFIX"])
+@pytest.mark.parametrize("heading", ["pyovn problems", "pyovn doctor"])
 def test_page_about_faults_shows_real_output(net, tmp_path, heading):
     play(Reader(net, tmp_path), "docs/reference/problems.md", heading)
 

@@ -30,11 +30,22 @@ def test_example_of_a_vm_on_a_port_matches_the_output(tmp_path):
     play(Reader(load(SMALL), tmp_path), "docs/reference/lab.md")
 
 
-def test_topology_examples_load(capsys):
-    (toml,) = blocks("docs/reference/lab.md", language="toml")
-    (yaml,) = blocks("docs/reference/lab.md", language="yaml")
+def test_example_of_a_topology_is_the_default_network(capsys):
+    (toml,) = blocks("docs/reference/topology.md", "Topology files", language="toml")
     assert (run_pyovn("lab", ["--example"]), capsys.readouterr().out) == (0, toml)
-    assert "time=20." in load(yaml).vms["vm1"].ping("10.0.1.50").text
+
+
+def test_yaml_file_gives_named_hosts_and_a_slow_cable():
+    net = load("""
+hosts: [left, right]
+switch:
+  web: {subnet: [10.0.1.0/24, "fd00:1::/64"], dhcp: true, vms: [vm1]}
+vm:
+  vm2: {switch: web, host: right, address: 10.0.1.50}
+cable:
+  right: delay=10ms
+""")
+    assert "time=20." in net.vms["vm1"].ping("10.0.1.50").text
 
 
 def test_example_page_of_the_labs_help_runs_as_written(tmp_path, capsys):

@@ -263,12 +263,6 @@ TABLES = {
         ),
         plumbing=KEEP_DATABASES,
     ),
-    "large-start": Table(
-        "python bench/host.py --server --switch --starts 1",
-        ("100", "8 8 8 8"),
-        Grid("{column}|{row}", DAEMONS, START),
-        plumbing=KEEP_DATABASES,
-    ),
     "small-start": Table(
         "python bench/host.py --server --switch --starts 1 --alone",
         ("10 30 200 50", "8 8 8 8"),

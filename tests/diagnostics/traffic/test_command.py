@@ -14,6 +14,7 @@ from pyovn.diagnostics.tools.web.prometheus import exposition
 from pyovn.lab import load
 from pyovn.lab.prompt import Prompt
 from pyovn.lab.topology_file import SMALL, read
+from pyovn.manual.topics import page_named
 from tests.diagnostics.traffic.network import PINGS, parse, ping, simulated
 from tests.docs.pages import ROOT
 from tests.docs.steps import play
@@ -34,10 +35,10 @@ def test_guide_can_be_typed_into_the_lab():
     play(lambda step: prompt.run(step.command).out, PAGE, "Count traffic")
 
 
-def test_guide_has_each_metric_and_the_limit():
-    text = (ROOT / PAGE).read_text()
+def test_man_page_has_each_metric_and_the_guide_has_the_limit():
+    text = repr(page_named("pyovn-traffic"))
     assert [family.name for families in FAMILIES.values() for family in families if family.name not in text] == []
-    assert f"{MAX_SERIES:,}" in text
+    assert f"{MAX_SERIES:,}" in (ROOT / PAGE).read_text()
 
 
 def test_json_and_table_have_the_busiest_first(net):
