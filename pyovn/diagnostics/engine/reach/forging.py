@@ -115,10 +115,12 @@ class Watch(NamedTuple):
     """A packet that was originally sent to one of these addresses is treated as delivered at any port."""
     relays: Collection[str] = ()
     """Ports to which logical switches divert packets that are addressed to other ports."""
-    through_external_routers: bool = True
-    """Whether to follow the packets that an external router may send back in."""
     next_hops: Collection[str] = ()
     """The watched ports to which static routes send further prefixes."""
+    is_transit: bool = False
+    """Whether routes, policies or mirrors may divert the packets for other endpoints to a watched port."""
+    through_external_routers: bool = True
+    """Whether to follow the packets that an external router may send back in."""
     bystanders: Collection[str] = ()
     """The routers into which packets are not followed."""
 

@@ -330,12 +330,10 @@ class _Side:
             if any(child.name in names for child in some):
                 found |= sum(bit for bit, end in self._ends.items() if end.key == parent)
         for ipv6 in (False, True):
-            destinations = watch_of(
-                network, frozenset(end for end in beside.values() if end.key in names), ipv6
-            ).destinations
-            if destinations == ANY_ADDRESS[ipv6]:
+            watch = watch_of(network, frozenset(end for end in beside.values() if end.key in names), ipv6)
+            if watch.is_transit or watch.destinations == ANY_ADDRESS[ipv6]:
                 return EVERYBODY
-            found |= sum(bit for bit, span in self._portless[ipv6].items() if span & destinations)
+            found |= sum(bit for bit, span in self._portless[ipv6].items() if span & watch.destinations)
         return found
 
     # Addresses

@@ -2,13 +2,15 @@
 there.
 
 On a target's own logical switch, any destination can. Elsewhere a packet must pass a router, which sends it to the
-target only if its next hop has the target's MAC address. So the packet needs one of the target's addresses, or an
-address that NAT or a load balancer translates to one of them. That argument fails for a target to which routes,
-policies or mirrors divert packets. For such a target, all destinations are followed everywhere.
+target only if its next hop has the target's MAC address. So the packet needs one of the target's addresses, a prefix
+that is routed to the target, or an address that NAT or a load balancer translates to one of these. That argument fails
+for a target to which policies, routes by source or mirrors divert packets. For such a target, all destinations are
+followed everywhere.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
 from pyovn.diagnostics.engine.reach.forging import Watch
@@ -127,22 +129,17 @@ def watch_of(network: ReadNetwork, targets: EndSet, ipv6: bool) -> Watch:
     addresses = union([*named, *(own for own in owned.values() if own != ANY_ADDRESS[ipv6])])
     # The next hops for which a router would use a target's MAC address.
     resolved = union([addresses, *owned.values(), *_by_mac(network, machines, ipv6=ipv6)])
-    is_transit = (
-        diverts(network)
-        or bool(next_hops(network, ipv6) & resolved)
-        or any("unknown" in port.addresses for port in machines)
-    )
+    has_unknown = any("unknown" in port.addresses for port in machines)
+    diverted = ANY_ADDRESS[ipv6] if has_unknown or diverts(network) else _sent_via(network, resolved, ipv6=ipv6)
     near = _near(network, ports.values())
-    if is_transit:
-        destinations = ANY_ADDRESS[ipv6]
-    else:
-        homes = near if all(end.port for end in targets) else None
-        destinations = leading_to(network, resolved, homes, ipv6=ipv6) | MULTICAST[ipv6]
+    homes = near if all(end.port for end in targets) else None
+    destinations = leading_to(network, resolved | diverted, homes, ipv6=ipv6) | MULTICAST[ipv6]
     virtual = {*balanced(network), *external_addresses(network)}
     portless = {address for end in targets if end.port is None for address in end.addresses}
     translated = _parsed(portless & virtual, ipv6=ipv6)
-    hops = frozenset(port.name for port in machines if is_transit and routed_to_vm(network, port, ipv6=ipv6))
-    return Watch(ipv6, owned, near, destinations, addresses, translated, _relays(network), next_hops=hops)
+    hops = frozenset(port.name for port in machines if diverted and routed_to_vm(network, port, ipv6=ipv6))
+    relays = _relays(network)
+    return Watch(ipv6, owned, near, destinations, addresses, translated, relays, hops, is_transit=bool(diverted))
 
 
 def _link_local(port: LogicalPort) -> RangeSet:
@@ -164,26 +161,48 @@ def _by_mac(network: ReadNetwork, machines: list[LogicalPort], *, ipv6: bool) ->
 
 @remembered
 def next_hops(network: ReadNetwork, ipv6: bool) -> RangeSet:
-    """The next hops of all routes, policies and DHCP relays.
+    """The next hops of all routes, policies and DHCP relays."""
+    return union(_detours(network, ipv6))
 
-    Any address, if some route has a next hop of the other family.
+
+def _sent_via(network: ReadNetwork, addresses: RangeSet, *, ipv6: bool) -> RangeSet:
+    """The destinations for which a router may use one of these addresses as the next hop."""
+    hops = next_hops(network, ipv6) & addresses
+    return union(sent for hop, sent in _detours(network, ipv6).items() if hop & hops) if hops else NOTHING
+
+
+@remembered
+def _detours(network: ReadNetwork, ipv6: bool) -> dict[RangeSet, RangeSet]:
+    """For each next hop of a route, policy or DHCP relay, the destinations of the packets that may be sent to it.
+
+    If some route has a next hop of the other family, any destination may be sent to any address.
     """
+    anywhere = ANY_ADDRESS[ipv6]
     northbound = network.northbound
     rows: list[nb.LogicalRouterStaticRoute | sb.LearnedRoute] = [
-        *northbound.where(nb.LogicalRouterStaticRoute, columns="ip_prefix nexthop"),
+        *northbound.where(nb.LogicalRouterStaticRoute, columns="ip_prefix nexthop policy"),
         *network.southbound.where(sb.LearnedRoute),
     ]
+    by_hop = defaultdict[str, list[RangeSet]](list)
     for route in rows:
         is_of_family = (":" in route.ip_prefix) == ipv6
         has_hop_of_other_family = (":" in route.nexthop) != ipv6
         if is_of_family and has_hop_of_other_family and parse_address(route.nexthop):
-            return ANY_ADDRESS[ipv6]
-    hops = [route.nexthop for route in rows]
+            return {anywhere: anywhere}
+        is_by_source = isinstance(route, nb.LogicalRouterStaticRoute) and route.policy == "src-ip"
+        prefix = _parsed([route.ip_prefix], ipv6=ipv6)
+        by_hop[route.nexthop].append(anywhere if is_by_source or not prefix else prefix)
     for policy in northbound.where(nb.LogicalRouterPolicy, columns="nexthop nexthops"):
-        hops += [*present(policy.nexthop), *policy.nexthops]
+        for hop in (*present(policy.nexthop), *policy.nexthops):
+            by_hop[hop].append(anywhere)
     for relay in northbound.where(nb.DHCPRelay):
-        hops += present(relay.servers)
-    return _parsed(hops, ipv6=ipv6)
+        for server in present(relay.servers):
+            by_hop[server].append(anywhere)
+
+    detours = defaultdict[RangeSet, RangeSet](RangeSet)
+    for hop, destinations in by_hop.items():
+        detours[_parsed([hop], ipv6=ipv6)] |= union(destinations)
+    return detours
 
 
 def diverts(network: ReadNetwork) -> bool:
