@@ -89,16 +89,20 @@ def check_linear(piece: bytes, count: int) -> None:
         assert framer.feed(piece) == []
 
 
-@pytest.mark.parametrize("piece", [b'"' + b"x" * 4096, b"[]," * 1365, b'{"":0},' * 585, b"\\" * 4095, b'"",' * 1000])
+@pytest.mark.parametrize(
+    "piece",
+    [b'"' + b"x" * 4096, b"[" * 4096, b'{"":' * 1024, b"[]," * 1365, b'{"":0},' * 585, b"\\" * 4095, b'"",' * 1000],
+)
 def test_framing_time_is_linear_in_the_message_size(piece: bytes) -> None:
     check_linear(piece, 2000)
 
 
-@pytest.mark.parametrize("piece", [b"[" * 4096, b'{"":' * 1024, b"[1," * 1365])
-def test_deeply_nested_json_is_refused_before_the_message_is_complete(piece):
+def test_message_that_is_too_deep_for_the_decoder_is_a_protocol_error():
+    # Python limits the depth by the size of the stack, which has room for several hundred thousand levels.
+    levels = 5_000_000
+    (frame,) = Framer().feed(b'{"id":1,"result":' + b"[" * levels + b"]" * levels + b"}")
     with pytest.raises(ProtocolError, match="nesting depth"):
-        # Python limits the depth by the size of the stack, which has room for several hundred thousand levels.
-        check_linear(piece, 1200)
+        decode(frame)
 
 
 ROUND_TRIPS = [

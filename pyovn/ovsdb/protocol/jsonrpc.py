@@ -68,12 +68,6 @@ MAX_GUESSES = 6
 """How many possible ends of a long message are tried with the JSON decoder before falling back to scanning."""
 _MAY_END = re.compile(rb"\}(?=[ \t\r\n]*(?:\{|\Z))")
 
-FIRST_CHECK = 65536
-CHECK_FACTOR = 8
-"""An incomplete message's nesting depth is checked when it reaches `FIRST_CHECK` bytes, and again each time it has
-grown by this factor.
-"""
-
 
 def _is_escaped(buffer: bytearray, position: int) -> bool:
     """Whether an odd number of backslashes precedes a position."""
@@ -110,7 +104,6 @@ class Framer:
         self._depth = 0
         self._in_string = False
         self.largest = largest
-        self._check_at = FIRST_CHECK
         self._guesses = MAX_GUESSES
         self._guessed = 0
         """How many bytes of the current message `_guess` has already searched for a possible end."""
@@ -147,10 +140,6 @@ class Framer:
         if start:
             del self._buffer[:start]
             self._scanned -= start
-            self._check_at = FIRST_CHECK
-        if len(self._buffer) >= self._check_at:
-            self._check_at = CHECK_FACTOR * len(self._buffer)
-            _check_depth(self._buffer)
         if len(self._buffer) > self.largest:
             raise ProtocolError(f"message exceeds {self.largest} bytes")
         return whole
@@ -283,16 +272,6 @@ class Framer:
         self._depth = 1
         self._scanned = position + 1
         return True
-
-
-def _check_depth(beginning: bytearray) -> None:
-    """Raise if the beginning of a message shows that it is nested too deeply to be decoded."""
-    try:
-        _skip_json(beginning)
-    except RecursionError:
-        raise ProtocolError(TOO_DEEP) from None
-    except msgspec.DecodeError:
-        pass
 
 
 def _plain(value: object) -> Any:
