@@ -20,12 +20,22 @@ from dataclasses import asdict
 from pathlib import Path
 
 from startup import OURS
-from support.wide import commands, features, replies, server, switch, tools
+from support.wide import bgp, cni, commands, features, replies, server, switch, tools
 from support.wide.report import Row, print_report
 from support.wide.shapes import Shape
 from support.wide.site import Failed, Group, Step, running
 
-GROUPS = (commands.GROUP, tools.SOUTHBOUND, server.GROUP, features.GROUP, replies.GROUP, switch.GROUP, tools.GROUP)
+GROUPS = (
+    commands.GROUP,
+    tools.SOUTHBOUND,
+    server.GROUP,
+    features.GROUP,
+    bgp.GROUP,
+    replies.GROUP,
+    switch.GROUP,
+    cni.GROUP,
+    tools.GROUP,
+)
 
 Steps = dict[tuple[str, str], Step]
 """The steps by their case and their own title."""
@@ -39,7 +49,11 @@ def measure(
     waiting = list(titles)
     while waiting:
         with running(programs, limit_s) as site:
-            group.set_up(site, shape)
+            try:
+                group.set_up(site, shape)
+            except Failed as error:
+                problems.append(f"{group.name}, size {shape.size}, {programs}: {error}")
+                break
             while waiting:
                 title = waiting.pop(0)
                 site.steps.clear()

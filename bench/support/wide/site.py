@@ -1,6 +1,7 @@
 """Runs the programs of one implementation, and measures their CPU time.
 
-Everything uses unix sockets, the loopback address and dummy devices, so nothing needs root.
+Everything uses unix sockets, the loopback address and dummy devices, so nothing needs root. Cases that change the
+kernel's devices or routes do that in a user namespace.
 """
 
 from __future__ import annotations
@@ -11,8 +12,8 @@ import shlex
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -64,19 +65,61 @@ class Site:
         self.steps: list[Step] = []
         self._commands_s = 0.0
         self._cfg = 0
+        self._holders: list[subprocess.Popen[bytes]] = []
+        """The processes that keep the namespaces alive."""
+        self._entry: list[str] = []
+        """The words before a command that run it in the site's namespaces."""
         folders = [f"{project}_{kind}DIR" for project in ("OVS", "OVN") for kind in ("RUN", "DB", "LOG", "SYSCONF")]
         self._env = {**os.environ, **dict.fromkeys(folders, str(folder))}
         write(folder)
 
     # Processes
 
-    def run(self, line: str | Sequence[str], *, statuses: Sequence[int] = (0,)) -> str:
-        """Run a command, and return its output."""
+    def isolate(self) -> None:
+        """Run all further programs in a new network namespace, in which they may do what root may."""
+        pid = self._hold("unshare", "--map-root-user", "--net")
+        self._entry = ["nsenter", f"--target={pid}", "--user", "--net", "--preserve-credentials"]
+        self.system("ip link set lo up")
+
+    def new_namespace(self) -> str:
+        """The path of a further network namespace. Call `isolate` first."""
+        return f"/proc/{self._hold(*self._entry, 'unshare', '--net')}/ns/net"
+
+    def _hold(self, *unshare: str) -> int:
+        holder = subprocess.Popen([*unshare, "cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+        self._holders.append(holder)
+        assert holder.stdin and holder.stdout
+        # The namespaces exist as soon as `cat` repeats its input.
+        with suppress(BrokenPipeError):
+            holder.stdin.write(b"\n")
+        if not holder.stdout.readline():
+            raise Failed("cannot create a namespace")
+        return holder.pid
+
+    def system(self, line: str) -> str:
+        """Run a program of the operating system in the site's own namespaces, and return its output."""
+        assert self._entry, "the site is not isolated"
+        command = [*self._entry, *shlex.split(line)]
+        done = subprocess.run(command, cwd=self.folder, capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise Failed(f"{line}: {done.stderr[-300:].strip()}")
+        return done.stdout
+
+    def run(
+        self,
+        line: str | Sequence[str],
+        *,
+        statuses: Sequence[int] = (0,),
+        env: Mapping[str, str] = frozendict(),
+        stdin: str = os.devnull,
+    ) -> str:
+        """Run a command, and return its output. `stdin` is the name of a file."""
         name, *words = shlex.split(line) if isinstance(line, str) else line
         output = self.folder / "output"
-        with output.open("wb") as file:
-            command = [find_program(self.programs, name), *words]
-            child = subprocess.Popen(command, env=self._env, cwd=self.folder, stdout=file, stderr=file)
+        with output.open("wb") as file, (self.folder / stdin).open("rb") as given:
+            command = [*self._entry, find_program(self.programs, name), *words]
+            variables = {**self._env, **env}
+            child = subprocess.Popen(command, env=variables, cwd=self.folder, stdin=given, stdout=file, stderr=file)
             resource.prlimit(child.pid, resource.RLIMIT_CPU, (self.limit_s, self.limit_s + 1))
             _, status, used = os.wait4(child.pid, 0)
         child.returncode = os.waitstatus_to_exitcode(status)
@@ -92,7 +135,8 @@ class Site:
         """Start a daemon, whose control socket is NAME.ctl."""
         program, *words = shlex.split(line)
         options = [f"--unixctl={self.folder}/{name}.ctl", f"--log-file={self.folder}/{name}.log", "-vconsole:off"]
-        command = [find_program(self.programs, program), *options, f"--pidfile={self.folder}/{name}.pid", *words]
+        options.append(f"--pidfile={self.folder}/{name}.pid")
+        command = [*self._entry, find_program(self.programs, program), *options, *words]
         self.daemons[name] = subprocess.Popen(command, env=self._env, cwd=self.folder, stderr=subprocess.DEVNULL)
 
     def serve(self, database: str, options: str = "") -> None:
@@ -123,6 +167,8 @@ class Site:
         for daemon in reversed(self.daemons.values()):
             daemon.kill()
             daemon.wait()
+        for holder in self._holders:
+            holder.communicate()
 
     # Requests
 

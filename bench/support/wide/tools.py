@@ -27,8 +27,9 @@ SOUTHBOUND.command(
 
 GROUP = Group("tools", set_up, has_peer=False)
 for _title, _words in {
-    "why between VMs": "why vm0 vm1 tcp/22",
-    "why from the internet": f"why internet {floating_ip(0)} tcp/22",
+    "why between VMs": "why --no-preview vm0 vm1 tcp/22",
+    "why from the internet": f"why --no-preview internet {floating_ip(0)} tcp/22",
+    "why from the internet, with the test of its fix": f"why internet {floating_ip(0)} tcp/22",
     "check must": "check must",
     "check never any": "check never-any",
     "check never internet": "check never-internet",
