@@ -83,6 +83,7 @@ PROGRAMS = {
     "ovs-ofctl": "pyovn.programs.ovs_ofctl:main",
     "ovs-dpctl": "pyovn.programs.ovs_dpctl:main",
     "ovsdb-client": "pyovn.programs.ovsdb_client:main",
+    "ovsdb-tool": "pyovn.programs.ovsdb_tool:main",
     "ovn-detrace": "pyovn.programs.ovn_detrace:main",
     "ovs-pki": "pyovn.programs.ovs_pki:main",
     "ovn-debug": "pyovn.programs.ovn_debug:main",

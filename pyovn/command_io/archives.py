@@ -24,7 +24,7 @@ from typing import IO, Any, NamedTuple, cast
 from pyovn.command_io.xz import MAGIC as _XZ
 from pyovn.command_io.xz import Stream, XzStream
 from pyovn.core.listing import counted, some_of
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC, MAGIC
 
 HEAD = 1024
 CHUNK = 1 << 20

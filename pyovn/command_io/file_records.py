@@ -19,7 +19,8 @@ from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.row import tables_for
 from pyovn.ovsdb.storage.cluster_file import file_of_entries
 from pyovn.ovsdb.storage.cluster_log import ClusterLog
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC, Contents, decode, records
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC, MAGIC
+from pyovn.ovsdb.storage.log import Contents, decode, records
 from pyovn.ovsdb.storage.position import Position, position_in_cluster
 from pyovn.runtime.io.storage import disk_world
 

@@ -2,22 +2,27 @@
 
 from __future__ import annotations
 
-import gc
-import os
+import posix
 import sys
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+lazy import os
 
-from pyovn import schemas
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import listing, parse_options
-from pyovn.cli.ovsdb_tool import OPTIONS, PROGRAM, Invocation, may_log, run
-from pyovn.cli.version import version_text
-from pyovn.command_io.ending import entry_point
+from pyovn.cli.ovsdb_tool import OPTIONS, PROGRAM, Invocation, run, uses_engine
+from pyovn.command_io.ending import end, entry_point
+from pyovn.command_io.environment import environment
 from pyovn.core import paths
-from pyovn.runtime.io.folders import make_folders
-from pyovn.runtime.io.private_files import permissions_of
-from pyovn.runtime.io.storage import disk_world
+from pyovn.core.role import reach_packages
+from pyovn.schemas import classes_for, schema_of_file
+lazy from pyovn.cli.version import version_text
+lazy from pyovn.daemons.real import logging as vlog
+lazy from pyovn.runtime.io.folders import make_folders
+lazy from pyovn.runtime.io.private_files import permissions_of
+lazy from pyovn.runtime.io.storage import disk_world
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 
 @entry_point
@@ -25,7 +30,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     """Entry point: takes the arguments without the program's name, returns the exit status."""
     try:
         given = parse_options(sys.argv[1:] if argv is None else argv, OPTIONS)
-        if "verbose" in given or may_log(given.operands):
+        if "verbose" in given or uses_engine(given.operands):
             _start_log(given.all("verbose"))
     except OptionError as error:
         sys.stderr.write(f"{PROGRAM}: {error}\n")
@@ -33,52 +38,52 @@ def main(argv: Sequence[str] | None = None) -> int:
     if "version" in given or "option" in given:
         sys.stdout.write(version_text(PROGRAM) if "version" in given else listing(OPTIONS))
         return 0
-    folders = paths.ovs_paths(os.environ)
-    data = os.environ.get("OVS_PKGDATADIR") or "/usr/share/openvswitch"
+    env = environment()
+    folders = paths.ovs_paths(env)
+    data = env.get("OVS_PKGDATADIR") or "/usr/share/openvswitch"
     if [*given.operands] == ["create"]:
         make_folders(folders.dbdir)
     default_db = f"{folders.dbdir}/conf.db"
     default_schema = f"{data}/vswitch.ovsschema"
     invocation = Invocation(
-        disk_world(schemas.classes_for),
+        lambda: disk_world(classes_for),
+        lambda path: open(path, "rb"),  # noqa: SIM115
         sys.stdout,
         default_db,
         default_schema,
-        schemas.schema_of_file,
+        schema_of_file,
         len(given.all("more")),
         given.last("cid", ""),
         given.last("rbac-role", ""),
         given.last("election-timer", ""),
     )
-    with _no_wider_than(given.operands[1:]):
+    usual_mask = posix.umask(0o077)
+    posix.umask(usual_mask | (_withheld_by(given.operands[1:]) if uses_engine(given.operands) else 0))
+    try:
         status = run(["help"] if "help" in given else given.operands, invocation, sys.stderr)
+    finally:
+        posix.umask(usual_mask)
     if argv is None:
-        # The process ends now. Its last garbage collections would take a tenth of a short command's time.
-        gc.freeze()
+        end(status)
     return status
 
 
 def _start_log(levels: Sequence[str]) -> None:
-    from pyovn.daemons.real import logging as vlog
-
+    reach_packages()
     try:
         vlog.set_all_levels(vlog.start_log(PROGRAM), levels)
     except vlog.VlogError as error:
         raise OptionError(str(error)) from None
 
 
-@contextmanager
-def _no_wider_than(paths: Sequence[str]) -> Iterator[None]:
-    """Give new files no permissions for other users that one of these files lacks, because they may be its copies."""
-    usual = os.umask(0o077)
-    mask = usual
+def _withheld_by(paths: Sequence[str]) -> int:
+    """The permissions for other users that one of these files lacks. New files may be its copies, so they get none of
+    them.
+    """
+    mask = 0
     for path in filter(os.path.isfile, paths):
         mask |= 0o077 & ~permissions_of(path)
-    os.umask(mask)
-    try:
-        yield
-    finally:
-        os.umask(usual)
+    return mask
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ from pyovn.core.paths import ovs_paths
 from pyovn.daemons.process import ProgramError
 from pyovn.daemons.real import logging as vlog
 from pyovn.daemons.real.program import Program, configure_log, options_of
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC, MAGIC
 
 
 def _begins_with(path: str, *magic: bytes) -> bool:

@@ -22,7 +22,8 @@ from pyovn.ovsdb.operation import Mutate, Mutation
 from pyovn.ovsdb.row import tables_for
 from pyovn.ovsdb.storage.cluster_file import standalone_file
 from pyovn.ovsdb.storage.database_file import converted, database_of
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, decode, records
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC
+from pyovn.ovsdb.storage.log import decode, records
 from pyovn.ovsdb.storage.record import snapshot
 from pyovn.replacement.clustered import is_clustered
 from pyovn.replacement.writing import set_aside, write_file

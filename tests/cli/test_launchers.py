@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from pyovn.core.role import LEAN_OPTION
+from pyovn.programs import ovsdb_tool
 from tests.runtime.processes import MAINS
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -126,11 +127,16 @@ def test_the_cni_plugin_starts_without_the_slow_parts_of_the_standard_library() 
     }
 
 
-def test_ovsdb_tool_answers_a_probe_without_the_database_engine_or_the_log() -> None:
-    call = "from pyovn.programs.ovsdb_tool import main; assert main(['compare-versions', '1.0.0', '<', '2.0.0']) == 0"
+@pytest.mark.parametrize("command", ["db-name FILE", "db-is-standalone FILE", "compare-versions 1.0.0 < 2.0.0"])
+def test_ovsdb_tool_answers_a_probe_without_slow_imports(command, tmp_path) -> None:
+    file = tmp_path / "nb.db"
+    assert ovsdb_tool.main(["create", str(file), "ovn-nb.ovsschema"]) == 0
+    words = command.replace("FILE", str(file)).split()
+    call = f"from pyovn.programs.ovsdb_tool import main; assert main({words}) == 0"
     code = f"import sys; sys.path.append({str(ROOT)!r}); {call}; print(*sys.modules)"
-    loaded = subprocess.run([sys.executable, "-I", "-c", code], capture_output=True, text=True, check=True).stdout
-    assert not {"pyovn.ovsdb.engine.database", "logging"} & set(loaded.split())
+    lean = [sys.executable, "-I", "-S", *LEAN_OPTION, "-c", code]
+    loaded = subprocess.run(lean, capture_output=True, text=True, check=True).stdout
+    assert not {"typing", "dataclasses", "logging", "re", "os", "site"} & set(loaded.split())
 
 
 def test_database_commands_start_without_the_slow_parts_of_the_standard_library() -> None:

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import dataclasses
 import io
 import json
-from dataclasses import replace
 
 import pytest
 
 from pyovn import schemas
 from pyovn.cli.ovsdb_tool import COMMANDS, Invocation, run
+from pyovn.core.value import replace
 from pyovn.ovsdb.storage.database_file import open_file
 from pyovn.ovsdb.storage.log import encode
 from pyovn.ovsdb.storage.world import World
@@ -49,7 +50,8 @@ def new_invocation() -> tuple[Invocation, MemoryStorage, io.StringIO]:
     }
     out = io.StringIO()
     world = World(storage, counting_uuids(), lambda: 1_700_000_000_000)
-    return Invocation(world, out, "conf.db", "vswitch.ovsschema", schemas.schema_of_file), storage, out
+    defaults = "conf.db", "vswitch.ovsschema", schemas.schema_of_file
+    return Invocation(lambda: world, lambda path: io.BytesIO(storage.read(path)), out, *defaults), storage, out
 
 
 def check(words: list[str], status: int, output: str) -> None:
@@ -192,7 +194,8 @@ def test_database_is_created_changed_compacted_and_converted() -> None:
     invocation, storage, out = new_invocation()
     err = io.StringIO()
     uuids = counting_uuids()
-    invocation = replace(invocation, world=replace(invocation.world, new_uuid=uuids))
+    world = dataclasses.replace(invocation.world, new_uuid=uuids)
+    invocation = replace(invocation, make_world=lambda: world)
     steps = [
         ["transact", "db", INSERT],
         ["query", "db", INSERT],

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, encode
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC
+from pyovn.ovsdb.storage.log import encode
 
 SCHEMA = {"name": "db", "tables": {"T": {"columns": {"name": {"type": "string"}}}}}
 

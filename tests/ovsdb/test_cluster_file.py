@@ -11,7 +11,8 @@ from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.row import schema_of
 from pyovn.ovsdb.storage.cluster_file import create_cluster, join_cluster, standalone_file
 from pyovn.ovsdb.storage.cluster_log import read_header
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, decode, encode, records
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC
+from pyovn.ovsdb.storage.log import decode, encode, records
 from pyovn.ovsdb.storage.world import World
 from pyovn.schemas import nb
 from tests.ovsdb.memory_storage import MemoryStorage

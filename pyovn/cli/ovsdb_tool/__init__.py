@@ -5,30 +5,22 @@ It works on files without a server; files in use by a server can be read but not
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
-from importlib import import_module
-from typing import TextIO
-
 from pyovn.cli.options import LOGGING, Option
-from pyovn.cli.ovsdb_tool.facts import (
-    about_cluster,
-    about_db,
-    about_schema,
-    compare_versions,
-    db_name,
-    has_magic,
-    needs_conversion,
-)
-from pyovn.cli.ovsdb_tool.invocation import PROGRAM, Invocation, NotKnownYet, UsageError, print_line
+from pyovn.cli.ovsdb_tool.facts import about_db, compare_versions, has_magic
+from pyovn.cli.ovsdb_tool.invocation import PROGRAM, Deferred, Invocation, NotKnownYet, UsageError, print_line
+from pyovn.core.value import Value
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC, MAGIC
 
-__all__ = ["COMMANDS", "OPTIONS", "PROGRAM", "Invocation", "may_log", "run"]
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping, Sequence
+    from typing import TextIO
+
+__all__ = ["COMMANDS", "OPTIONS", "PROGRAM", "Invocation", "run", "uses_engine"]
 
 
-@dataclass(frozen=True, slots=True)
-class Command:
+class Command(Value, frozen=True):
     """A command: its function, which returns the exit status, and its operands for the help text."""
 
     run: Callable[[Invocation, Sequence[str]], int]
@@ -38,21 +30,10 @@ class Command:
     help: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class WithRows:
-    """A command's function that needs the database engine. Its module is imported only when it runs."""
-
-    module: str
-    function: str
-
-    def __call__(self, invocation: Invocation, operands: Sequence[str]) -> int:
-        status: int = getattr(import_module(f"{__name__}.{self.module}"), self.function)(invocation, operands)
-        return status
-
-
-def may_log(argv: Sequence[str]) -> bool:
-    """Whether a command line without options can write to the log."""
-    return bool(argv) and argv[0] in COMMANDS and isinstance(COMMANDS[argv[0]].run, WithRows)
+def uses_engine(argv: Sequence[str]) -> bool:
+    """Whether a command line without options needs the database engine, and so can write files and log messages."""
+    function = COMMANDS[argv[0]].run if argv and argv[0] in COMMANDS else None
+    return isinstance(function, Deferred) and function.module != "files"
 
 
 def run(argv: Sequence[str], invocation: Invocation, err: TextIO) -> int:
@@ -100,32 +81,40 @@ def usage(invocation: Invocation, operands: Sequence[str]) -> int:
     return print_line(invocation, "  -V, --version  display version information")
 
 
+def about_schema(member: str) -> Deferred:
+    return Deferred("files", "about_schema", (member,))
+
+
+def about_cluster(member: str) -> Deferred:
+    return Deferred("files", "about_cluster", (member,))
+
+
 COMMANDS: Mapping[str, Command] = {
-    "create": Command(WithRows("rows", "create"), "[db [schema]]", 0, 2, "create an empty database"),
+    "create": Command(Deferred("rows", "create"), "[db [schema]]", 0, 2, "create an empty database"),
     "create-cluster": Command(
-        WithRows("clusters", "create_first"),
+        Deferred("clusters", "create_first"),
         "db contents local",
         3,
         3,
         "create the database file of a cluster's first server",
     ),
     "join-cluster": Command(
-        WithRows("clusters", "join"),
+        Deferred("clusters", "join"),
         "db name local remote...",
         4,
         1000,
         "create the database file of a server that joins a cluster",
     ),
-    "compact": Command(WithRows("rows", "compact"), "[db [dst]]", 0, 2, "rewrite a database without its history"),
+    "compact": Command(Deferred("rows", "compact"), "[db [dst]]", 0, 2, "rewrite a database without its history"),
     "convert": Command(
-        WithRows("rows", "convert"), "[db [schema [dst]]]", 0, 3, "convert a database to another schema"
+        Deferred("rows", "convert"), "[db [schema [dst]]]", 0, 3, "convert a database to another schema"
     ),
     "needs-conversion": Command(
-        needs_conversion, "", 0, 2, "print yes if a database's schema differs from a schema file"
+        Deferred("files", "needs_conversion"), "", 0, 2, "print yes if a database's schema differs from a schema file"
     ),
-    "db-name": Command(db_name, "[db]", 0, 1, "print a database's name"),
-    "db-version": Command(about_db(lambda schema: schema.version), "[db]", 0, 1, "print a database's schema version"),
-    "db-cksum": Command(about_db(lambda schema: schema.cksum), "[db]", 0, 1, "print a database's schema checksum"),
+    "db-name": Command(about_db("name"), "[db]", 0, 1, "print a database's name"),
+    "db-version": Command(about_db("version"), "[db]", 0, 1, "print a database's schema version"),
+    "db-cksum": Command(about_db("cksum"), "[db]", 0, 1, "print a database's schema checksum"),
     "db-cid": Command(about_cluster("cluster_id"), "db", 1, 1, "print a clustered database's cluster id"),
     "db-sid": Command(about_cluster("server_id"), "db", 1, 1, "print a clustered database's server id"),
     "db-local-address": Command(
@@ -135,28 +124,26 @@ COMMANDS: Mapping[str, Command] = {
         has_magic(CLUSTER_MAGIC), "db", 1, 1, "exit with 0 if the database is clustered, else with 2"
     ),
     "db-is-standalone": Command(has_magic(MAGIC), "db", 1, 1, "exit with 0 if the database is standalone, else with 2"),
-    "schema-name": Command(about_schema(lambda schema: schema.name), "[schema]", 0, 1, "print a schema's name"),
-    "schema-version": Command(
-        about_schema(lambda schema: schema.version), "[schema]", 0, 1, "print a schema's version"
-    ),
-    "schema-cksum": Command(about_schema(lambda schema: schema.cksum), "[schema]", 0, 1, "print a schema's checksum"),
+    "schema-name": Command(about_schema("name"), "[schema]", 0, 1, "print a schema's name"),
+    "schema-version": Command(about_schema("version"), "[schema]", 0, 1, "print a schema's version"),
+    "schema-cksum": Command(about_schema("cksum"), "[schema]", 0, 1, "print a schema's checksum"),
     "query": Command(
-        WithRows("rows", "query"),
+        Deferred("rows", "query"),
         "[db] trns",
         1,
         2,
         "run a transaction given as JSON on a file, without saving its changes",
     ),
     "transact": Command(
-        WithRows("rows", "transact"),
+        Deferred("rows", "transact"),
         "[db] trns",
         1,
         2,
         "run a transaction given as JSON on a file, and save its changes",
     ),
-    "show-log": Command(WithRows("rows", "show_log"), "[db]", 0, 1, "print the transactions in the file"),
+    "show-log": Command(Deferred("rows", "show_log"), "[db]", 0, 1, "print the transactions in the file"),
     "check-cluster": Command(
-        WithRows("clusters", "check_cluster"),
+        Deferred("clusters", "check_cluster"),
         "db...",
         1,
         1000,
@@ -168,7 +155,7 @@ COMMANDS: Mapping[str, Command] = {
     "help": Command(usage, "", 0, 1000, "display this help message"),
     "list-commands": Command(list_commands, "", 0, 1000, "list the commands and their arguments"),
     "cluster-to-standalone": Command(
-        WithRows("clusters", "to_standalone"),
+        Deferred("clusters", "to_standalone"),
         "db clusterdb",
         2,
         2,

@@ -5,13 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from pyovn.cli.ovsdb_tool.invocation import (
-    Invocation,
-    UsageError,
-    file_data,
-    print_line,
-    schema_in,
-)
+from pyovn.cli.ovsdb_tool.files import file_data, schema_in
+from pyovn.cli.ovsdb_tool.invocation import Invocation, UsageError, print_line
 from pyovn.cli.ovsdb_tool.rows import loaded
 from pyovn.ovsdb.data.atom import IDENTIFIER, UUID
 from pyovn.ovsdb.errors import OvsdbError
@@ -26,7 +21,8 @@ from pyovn.ovsdb.storage.cluster_log import ClusterLog, contradictions
 from pyovn.ovsdb.storage.database_file import (
     write_new,
 )
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC, decode
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC, MAGIC
+from pyovn.ovsdb.storage.log import decode
 from pyovn.ovsdb.storage.record import snapshot
 from pyovn.ovsdb.storage.world import io_error
 

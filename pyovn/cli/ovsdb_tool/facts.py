@@ -1,43 +1,44 @@
-"""The commands of `ovsdb-tool` that read only a file's first record or a schema.
+"""The commands of `ovsdb-tool` that read at most a file's first record.
 
-Start scripts and health probes call them often, so they do not import the database engine.
+Start scripts and health probes call them often, so this module avoids slow imports.
 """
 
 from __future__ import annotations
 
-import operator
-from collections.abc import Callable, Sequence
-from typing import Any
-
 from pyovn.cli.ovsdb_tool.invocation import (
+    Deferred,
     Invocation,
-    NotKnownYet,
     UsageError,
+    check_format,
     db_of,
-    file_data,
+    open_failed,
     print_line,
-    schema_at,
-    schema_of,
 )
-from pyovn.ovsdb.data.schema import DatabaseSchema, canonical
-from pyovn.ovsdb.data.schema_json import VERSION
-from pyovn.ovsdb.storage.cluster_log import read_header
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC
+from pyovn.ovsdb.data.types import is_version
+from pyovn.ovsdb.storage.file_head import MAX_HEADER, intact_schema
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    type Version = tuple[int, ...]
 
 
-def needs_conversion(invocation: Invocation, operands: Sequence[str]) -> int:
-    """Print whether a database's schema differs from the one in a file."""
-    held = schema_of(invocation, db_of(invocation, operands))
-    same = canonical(held) == canonical(schema_at(invocation, operands, 1))
-    return print_line(invocation, "no" if same else "yes")
+def about_db(member: str) -> Callable[[Invocation, Sequence[str]], int]:
+    """Build a command that prints a member of a database's schema, which was checked when the file was written."""
 
+    def show(invocation: Invocation, operands: Sequence[str]) -> int:
+        path = db_of(invocation, operands)
+        try:
+            with invocation.open_file(path) as file:
+                schema = intact_schema(file)
+        except OSError as error:
+            raise open_failed(path, error) from None
+        if schema is None:
+            return Deferred("files", "about_db", (member,))(invocation, operands)
+        return print_line(invocation, schema.get(member, ""))
 
-def about_db(what: Callable[[DatabaseSchema], str]) -> Callable[[Invocation, Sequence[str]], int]:
-    return lambda invocation, operands: print_line(invocation, what(schema_of(invocation, db_of(invocation, operands))))
-
-
-def about_schema(what: Callable[[DatabaseSchema], str]) -> Callable[[Invocation, Sequence[str]], int]:
-    return lambda invocation, operands: print_line(invocation, what(schema_at(invocation, operands, 0)))
+    return show
 
 
 def has_magic(magic: bytes) -> Callable[[Invocation, Sequence[str]], int]:
@@ -46,47 +47,25 @@ def has_magic(magic: bytes) -> Callable[[Invocation, Sequence[str]], int]:
     """
 
     def check(invocation: Invocation, operands: Sequence[str]) -> int:
-        data = file_data(invocation, operands[0])
-        return 0 if data.startswith(magic) else 2
+        (path,) = operands
+        try:
+            with invocation.open_file(path) as file:
+                head = file.read(MAX_HEADER)
+        except OSError as error:
+            raise open_failed(path, error) from None
+        check_format(head, path)
+        return 0 if head.startswith(magic) else 2
 
     return check
 
 
-def db_name(invocation: Invocation, operands: Sequence[str]) -> int:
-    """Print the name of a standalone or clustered database."""
-    path = db_of(invocation, operands)
-    data = file_data(invocation, path)
-    clustered = data.startswith(CLUSTER_MAGIC)
-    return print_line(
-        invocation, str(read_header(data, path)["name"]) if clustered else schema_of(invocation, path).name
-    )
-
-
-def about_cluster(member: str) -> Callable[[Invocation, Sequence[str]], int]:
-    """Build a command that prints a field of a clustered database's header, and exits with status 2 if the field is not
-    known yet.
-    """
-
-    def show(invocation: Invocation, operands: Sequence[str]) -> int:
-        (path,) = operands
-        data = file_data(invocation, path)
-        if not data.startswith(CLUSTER_MAGIC):
-            raise UsageError(f"{path}: not a clustered database")
-        header = read_header(data, path)
-        if member not in header:
-            raise NotKnownYet(f"{path}: cluster ID not yet known")
-        return print_line(invocation, str(header[member]))
-
-    return show
-
-
-OPERATORS: dict[str, Callable[[Any, Any], bool]] = {
-    "<": operator.lt,
-    "<=": operator.le,
-    "==": operator.eq,
-    ">=": operator.ge,
-    ">": operator.gt,
-    "!=": operator.ne,
+OPERATORS: dict[str, Callable[[Version, Version], bool]] = {
+    "<": tuple.__lt__,
+    "<=": tuple.__le__,
+    "==": tuple.__eq__,
+    ">=": tuple.__ge__,
+    ">": tuple.__gt__,
+    "!=": tuple.__ne__,
 }
 
 
@@ -94,7 +73,7 @@ def compare_versions(invocation: Invocation, operands: Sequence[str]) -> int:
     """Exit with status 0 if the comparison of two schema versions holds, and with 2 otherwise."""
     left, function, right = operands
     for version in (left, right):
-        if not VERSION.match(version):
+        if not is_version(version):
             raise UsageError(f"{version}: not an OVSDB version number in format x.y.z")
     if function not in OPERATORS:
         raise UsageError(f"{function}: not a relational operator")

@@ -1,17 +1,21 @@
-"""The context of an `ovsdb-tool` command, and how it reads the files that its operands name."""
+"""The context of an `ovsdb-tool` command. Every call imports this module, so it avoids slow imports."""
 
 from __future__ import annotations
 
-import json
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from typing import TextIO
+lazy from importlib import import_module
 
-from pyovn.ovsdb.data.schema import DatabaseSchema
-from pyovn.ovsdb.data.schema_json import schema_from_json
+from pyovn.core.role import reach_packages
+from pyovn.core.value import Value
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
-from pyovn.ovsdb.storage.world import World, read_schema
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC, MAGIC
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from typing import BinaryIO, TextIO
+
+    from pyovn.ovsdb.data.schema import DatabaseSchema
+    from pyovn.ovsdb.storage.world import World
 
 PROGRAM = "ovsdb-tool"
 RELEASE = "3.7.0"
@@ -25,13 +29,14 @@ class NotKnownYet(Exception):
     """The requested value is not in the file yet, because the server has not joined its cluster."""
 
 
-@dataclass(frozen=True, slots=True)
-class Invocation:
+class Invocation(Value, frozen=True):
     """The context of a command: storage, output, default files and options (detail of `show-log`, cluster id, RBAC
     role, election timer).
     """
 
-    world: World
+    make_world: Callable[[], World]
+    open_file: Callable[[str], BinaryIO]
+    """Opens a file for the commands that need only its beginning, and so no `World`."""
     out: TextIO
     default_db: str
     default_schema: str
@@ -41,41 +46,28 @@ class Invocation:
     role: str = ""
     election_timer: str = ""
 
+    @property
+    def world(self) -> World:
+        return self.make_world()
+
+
+class Deferred(Value, frozen=True):
+    """A command's function in a module that is slow to import, and so is imported only when the command runs."""
+
+    module: str
+    function: str
+    arguments: tuple[str, ...] = ()
+    """The function's arguments after the operands."""
+
+    def __call__(self, invocation: Invocation, operands: Sequence[str]) -> int:
+        reach_packages()
+        function = getattr(import_module(f"{__package__}.{self.module}"), self.function)
+        status: int = function(invocation, operands, *self.arguments)
+        return status
+
 
 def db_of(invocation: Invocation, operands: Sequence[str]) -> str:
     return operands[0] if operands else invocation.default_db
-
-
-def schema_in(invocation: Invocation, path: str) -> DatabaseSchema:
-    """The schema in a file; if the file does not exist, the built-in schema with that file name."""
-    try:
-        text = invocation.world.storage.read(path)
-    except OSError as error:
-        known = invocation.schemas(path)
-        if isinstance(error, FileNotFoundError) and known is not None:
-            return known
-        raise UsageError(
-            f'failed to read schema: "{path}" could not be read as JSON (error opening "{path}": {error.strerror})'
-        ) from None
-    try:
-        given = json.loads(text)
-    except (ValueError, RecursionError) as error:
-        raise UsageError(f'failed to read schema: "{path}" could not be read as JSON ({error})') from None
-    try:
-        return schema_from_json(given)
-    except OvsdbError as error:
-        raise OvsdbError(
-            error.tag, f'failed to parse "{path}" as ovsdb schema: {error.details}', syntax=error.syntax
-        ) from None
-
-
-def schema_at(invocation: Invocation, operands: Sequence[str], position: int) -> DatabaseSchema:
-    return schema_in(invocation, operands[position] if len(operands) > position else invocation.default_schema)
-
-
-def schema_of(invocation: Invocation, path: str) -> DatabaseSchema:
-    """The schema of a database file."""
-    return read_schema(invocation.world.storage, path)
 
 
 def print_line(invocation: Invocation, line: str) -> int:
@@ -83,11 +75,11 @@ def print_line(invocation: Invocation, line: str) -> int:
     return 0
 
 
-def file_data(invocation: Invocation, path: str) -> bytes:
-    try:
-        data = invocation.world.storage.read(path)
-    except OSError as error:
-        raise OvsdbError("I/O error", f"{path}: open failed", io_error=error.strerror) from None
-    if not data.startswith((MAGIC, CLUSTER_MAGIC)):
+def open_failed(path: str, error: OSError) -> OvsdbError:
+    return OvsdbError("I/O error", f"{path}: open failed", io_error=error.strerror)
+
+
+def check_format(head: bytes, path: str) -> None:
+    """Raise `OvsdbError` unless a file begins as a standalone or a clustered database does."""
+    if not head.startswith((MAGIC, CLUSTER_MAGIC)):
         raise OvsdbError("ovsdb error", f"{path}: unexpected file format")
-    return data

@@ -9,16 +9,8 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from pyovn.cli.ovsdb_log import cluster_log_lines, log_lines
-from pyovn.cli.ovsdb_tool.invocation import (
-    PROGRAM,
-    RELEASE,
-    Invocation,
-    UsageError,
-    db_of,
-    file_data,
-    print_line,
-    schema_at,
-)
+from pyovn.cli.ovsdb_tool.files import file_data, schema_at
+from pyovn.cli.ovsdb_tool.invocation import PROGRAM, RELEASE, Invocation, UsageError, db_of, print_line
 from pyovn.ovsdb.data.atom import compact as compact_json
 from pyovn.ovsdb.data.atom import syntax_error
 from pyovn.ovsdb.engine.database import Database
@@ -36,7 +28,8 @@ from pyovn.ovsdb.storage.database_file import (
     open_file,
     write_over,
 )
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, records
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC
+from pyovn.ovsdb.storage.log import records
 from pyovn.ovsdb.storage.record import snapshot
 
 log = logging.getLogger("ovsdb_tool")

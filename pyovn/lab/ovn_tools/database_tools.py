@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import ExitStack
+from io import BytesIO
 from posixpath import basename
 from typing import TYPE_CHECKING
 
@@ -88,7 +89,8 @@ def ovsdb_tool(run: NodeRun) -> int:
     given = parse_options(run.words, tool.OPTIONS)
     world = stored(run.node)
     invocation = tool.Invocation(
-        world,
+        lambda: world,
+        lambda path: BytesIO(world.storage.read(path)),
         run.out,
         "/etc/openvswitch/conf.db",
         "/usr/share/openvswitch/vswitch.ovsschema",

@@ -13,11 +13,9 @@ import msgspec
 from pyovn.ovsdb.data.atom import syntax_error
 from pyovn.ovsdb.data.members import check_members
 from pyovn.ovsdb.data.schema import DatabaseSchema, TableSchema
-from pyovn.ovsdb.data.types import KINDS, LIMITS, BaseType, Column, Type, type_of_json
+from pyovn.ovsdb.data.types import KINDS, LIMITS, BaseType, Column, Type, is_version, type_of_json
 from pyovn.ovsdb.data.value import NO_LIMIT, from_json
 from pyovn.ovsdb.errors import OvsdbError
-
-VERSION = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+\Z")
 
 
 def schema_from_json(given: Any) -> DatabaseSchema:
@@ -35,7 +33,7 @@ def _parsed(text: bytes) -> DatabaseSchema:
         given, "database schema", {"name": "id", "tables": "object"}, {"version": "string", "cksum": "string"}
     )
     version = given.get("version", "")
-    if "version" in given and not VERSION.match(version):
+    if "version" in given and not is_version(version):
         raise syntax_error(given, f'schema version "{version}" not in format x.y.z')
     tables = {}
     for name, table in given["tables"].items():

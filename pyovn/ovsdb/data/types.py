@@ -27,6 +27,12 @@ LIMITS = {"integer": "Integer", "real": "Real", "string": "Length"}
 HEX = "0123456789abcdefABCDEF"
 
 
+def is_version(text: str) -> bool:
+    """Whether a text is a schema's version, such as 7.12.0."""
+    numbers = text.split(".")
+    return len(numbers) == 3 and text.isascii() and all(map(str.isdigit, numbers))
+
+
 def is_uuid(text: str) -> bool:
     """Whether the text is a complete uuid, in the form 8-4-4-4-12."""
     return len(text) == 36 and text[8:24:5] == "----" and not text.replace("-", "", 4).strip(HEX)

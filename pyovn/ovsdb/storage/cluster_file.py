@@ -19,7 +19,8 @@ from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.storage.cluster_log import ClusterLog, Record
 from pyovn.ovsdb.storage.database_file import converted, database_of, write_new
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, decode, encode
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC
+from pyovn.ovsdb.storage.log import decode, encode
 from pyovn.ovsdb.storage.record import snapshot
 from pyovn.ovsdb.storage.world import World
 

@@ -12,7 +12,8 @@ from itertools import combinations
 from typing import Any
 
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, records
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC
+from pyovn.ovsdb.storage.log import records
 
 Record = Mapping[str, Any]
 

@@ -19,17 +19,14 @@ import msgspec
 
 from pyovn.core.coverage import counter
 from pyovn.ovsdb.errors import ClusteredFileError, OvsdbError
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC, MAGIC, MAX_HEADER
 
 WRITES = counter("ovsdb_log_write")
 SYNCS = counter("ovsdb_log_sync")
 
-MAGIC = b"OVSDB JSON "
-CLUSTER_MAGIC = b"OVSDB CLUSTER "
 HEADER = re.compile(rb"OVSDB (?:JSON|CLUSTER) (?P<length>[0-9]{1,19}) (?P<sha1>[0-9a-f]{40})\n")
 SMALLEST_RECORD = len(MAGIC) + len("3 ") + 40 + len("\n{}\n")
 """The minimum length of a record in bytes. A shorter tail of a file cannot be a complete record."""
-MAX_HEADER = 100
-"""No header line is longer."""
 
 CUT_HEADER = re.compile(rb"OVSDB (?:JSON|CLUSTER) [0-9]{0,19}( [0-9a-f]{0,40})?\Z")
 ZEROS = re.compile(rb"\0+")

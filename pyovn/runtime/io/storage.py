@@ -18,7 +18,7 @@ from typing import BinaryIO
 
 from pyovn.core.file_text import text_of
 from pyovn.core.paths import lock_file_of
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC, MAGIC, MAX_SCHEMA_BYTES
 from pyovn.ovsdb.storage.world import FindClasses, World
 from pyovn.runtime.io.folders import sync_folder
 from pyovn.runtime.io.private_files import permissions_of
@@ -30,7 +30,6 @@ LOCK_MODE = 0o600
 
 HEAD_BYTES = 4096
 """The first bytes of a file, which show its format."""
-MAX_SCHEMA_BYTES = 16 << 20
 
 _FIXED_BITS = 0xF000_C000_0000_0000_0000
 _VERSION_4 = 0x4000_8000_0000_0000_0000

@@ -22,7 +22,8 @@ from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import schema_of, tables_for
 from pyovn.ovsdb.storage.cluster_file import without_ephemeral
 from pyovn.ovsdb.storage.database_file import create_file, open_file
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, decode, encode
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC
+from pyovn.ovsdb.storage.log import decode, encode
 from pyovn.programs.this_host import ThisHost
 from pyovn.runtime.io.storage import disk_world
 from pyovn.schemas import nb

@@ -10,7 +10,8 @@ from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import schema_of, tables_for, tables_of
 from pyovn.ovsdb.storage.cluster_file import database_in
-from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, encode
+from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC
+from pyovn.ovsdb.storage.log import encode
 from pyovn.ovsdb.storage.record import record_of, snapshot
 from pyovn.runtime.io.storage import disk_world
 from pyovn.schemas import nb, sb
