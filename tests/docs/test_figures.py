@@ -126,7 +126,7 @@ def test_the_wide_tables_have_the_medians_and_the_worst_rows(headline, run):
 
     rows = [row(f"{group}: usual", 20, {1000: 10}) for group in ("commands", "southbound", "server", "replies")]
     for daemon in ("ovn-northd", "ovn-controller", "ovs-vswitchd"):
-        rows.append(row("features: ACLs", 30, {1000: 10}, daemon, "add"))
+        rows.append(row("features: size/10 ACLs", 30, {1000: 10}, daemon, "add"))
     rows += (
         row("switch: a | b", 90, {1000: 10}),
         row("switch: brief", 9, {1000: 0.1}),
@@ -138,7 +138,13 @@ def test_the_wide_tables_have_the_medians_and_the_worst_rows(headline, run):
     assert "`ovn-northd` | 3.0 |" in text
     assert "the switch's commands | 9.0 |" in text
     assert "Of the 8 rows that take pyovn at least 10 ms, 1 have" in text
-    assert "--- |\n| a \\| b | command | 90 | 10 | 9 |\n| ACLs: add | ovn-northd | 30 | 10 | 3 |" in text
+    assert "--- |\n| a \\| b | command | 90 | 10 | 9 |\n| 100 ACLs: add | ovn-northd | 30 | 10 | 3 |" in text
+
+
+def test_the_failovers_have_a_column_for_each_number_of_routers(headline):
+    grid = headline.TABLES["failover"].layout
+    measured = {f"routers={count}": dict.fromkeys(grid.rows, count) for count in (1, 200, 1000)}
+    assert "| Drain, inbound (s) | 1 | 200 | 1,000 |" in grid([measured])
 
 
 def test_each_fault_of_the_soak_counts_in_exactly_one_row(headline):

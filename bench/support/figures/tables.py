@@ -55,7 +55,7 @@ MOVES = ("Drain", "Return", "Lost carrier", "Silent next hop", "Power failure")
 WAYS = ("inbound", "outbound")
 TABLES = {
     "wide": Table(
-        "python bench/wide.py --seed 83 --only '^(?!tools)'",
+        "python bench/wide.py --seed 83 --only '^(?!tools|CNI)'",
         ("--sizes 1000", "--sizes 100"),
         wide.ratios,
         plumbing=f"--json {{directory}}/{RESULT}",

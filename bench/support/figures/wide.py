@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from statistics import median
 from typing import Any, NamedTuple
 
@@ -41,6 +42,12 @@ class Comparison(NamedTuple):
         return [operation.replace("|", "\\|"), self.process, *figures]
 
 
+def with_numbers(title: str, size: int) -> str:
+    """A case's title for one size: `size/10 ports` becomes `100 ports`."""
+    numbers = {"10 * size": 10 * size, "size/10": size // 10, "size": size}
+    return re.sub(r"\b(10 \* size|size/10|size)\b", lambda found: f"{numbers[found[0]]:,}", title)
+
+
 def comparisons(rows: list[Any]) -> list[Comparison]:
     """The rows that both implementations have completed, in a run with one size."""
     found = []
@@ -48,7 +55,8 @@ def comparisons(rows: list[Any]) -> list[Comparison]:
         group, _, case = row["case"].partition(": ")
         for size, upstream in row["upstream"].items():
             if upstream > 0:
-                found.append(Comparison(group, case, row["step"], row["process"], row["ours"][size], upstream))
+                title = with_numbers(case, int(size))
+                found.append(Comparison(group, title, row["step"], row["process"], row["ours"][size], upstream))
     return found
 
 
