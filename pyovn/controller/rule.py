@@ -12,7 +12,7 @@ from pyovn.openflow.fields import FIELDS, Subfield, whole
 from pyovn.openflow.match import Match
 
 
-class Rule(Value, frozen=True, gc=False):
+class Rule(Value, frozen=True, gc=False, cache_hash=True):
     """An OpenFlow flow. Packets in `table` that match get `actions`, unless a flow of higher priority matches."""
 
     table: int

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from random import Random
+
 from pyovn.controller.ofctrl.desired import Content, Desired, content_of, take_changed, update
 from pyovn.controller.rule import Rule, RuleKey, place_of, resubmit
 from pyovn.core.caches import clear_caches
@@ -91,3 +94,32 @@ def test_one_more_acl_on_a_shared_address_set_sorts_its_conjunctions_once() -> N
         return lines
 
     assert cost(40, 100) - cost(20, 100) <= 1.1 * (cost(40, 10) - cost(20, 10))
+
+
+def test_content_after_any_changes_equals_that_of_the_same_flows_added_at_once() -> None:
+    random = Random(1)
+    choices = [rule(Conjunction(number, 1, 2), cookie=number % 3) for number in range(6)] + [rule(resubmit(9))]
+    desired = Desired()
+    present: list[Rule] = []
+    for _ in range(2000):
+        lost = random.sample(present, random.randint(0, len(present))) if random.random() < 0.3 else []
+        gained = random.choices(choices, k=random.randint(0, 2))
+        present = [*(Counter(present) - Counter(lost)).elements(), *gained]
+        update(desired, gained, lost)
+        fresh = Desired()
+        update(fresh, present, ())
+        if random.random() < 0.7:
+            take_changed(desired)
+            assert content_of(desired, PLACE) == content_of(fresh, PLACE)
+
+
+def test_one_more_part_is_merged_without_reading_the_other_flows(monkeypatch) -> None:
+    desired = Desired()
+    update(desired, [rule(Conjunction(number, 1, 2)) for number in range(500)], ())
+    take_changed(desired)
+    content_of(desired, PLACE)
+    read = []
+    monkeypatch.setattr("pyovn.controller.ofctrl.desired._ACTIONS", lambda part: read.append(part) or part.actions)
+    update(desired, [rule(Conjunction(500, 1, 2))], ())
+    assert len(content_of(desired, PLACE).actions) == 501
+    assert len(read) == 2

@@ -39,10 +39,55 @@ class Content(Value, frozen=True, gc=False):
     cookie: int
 
 
-Entry = Rule | dict[Rule, int]
-"""The desired flow for a key. If several flows are desired, a dict that maps each one to the number of rows that want
-it.
-"""
+class Wanted(dict[Rule, int]):
+    """Several desired flows for one key, each with the number of rows that want it.
+
+    Hundreds of ACLs may share the flow for an address. So the merged content is kept, and a further part is added to it
+    without a look at the others.
+    """
+
+    __slots__ = ("merged", "unmerged")
+
+    def __init__(self, first: Rule) -> None:
+        self[first] = 1
+        self.merged: Content | None = None
+        """The content without the flows in `unmerged`. None if it is unknown, or if a flow is an ordinary one."""
+        self.unmerged: list[Rule] | None = None
+
+    def add(self, rule: Rule) -> None:
+        count = self.get(rule, 0)
+        self[rule] = count + 1
+        if self.merged is not None and not count:
+            self.unmerged = self.unmerged or []
+            self.unmerged.append(rule)
+
+    def remove(self, rule: Rule) -> None:
+        if self[rule] > 1:
+            self[rule] -= 1
+            return
+        del self[rule]
+        self.merged = None
+        self.unmerged = None
+
+    def content(self) -> Content:
+        """Parts of conjunctive matches are merged, and a flow with other actions takes precedence over them."""
+        # The first flow wins, so that a new port does not take its address away from a running VM.
+        winner = next(iter(self))
+        if not _is_conjunctive(winner.actions):
+            return Content(winner.actions, winner.cookie)
+
+        if self.merged is None:
+            self.merged = _merged(self)
+        elif self.unmerged is not None:
+            self.merged = _merged([self.merged, *self.unmerged])
+            self.unmerged = None
+        if self.merged is not None:
+            return self.merged
+        winner = next(rule for rule in self if not _is_conjunctive(rule.actions))
+        return Content(winner.actions, winner.cookie)
+
+
+Entry = Rule | Wanted
 
 
 class Desired(Struct):
@@ -53,7 +98,7 @@ class Desired(Struct):
     """The old content of each changed key. None while changes need not be tracked, because all flows will be sent
     again.
     """
-    shared: dict[RuleKey, dict[Rule, int]] = field(default_factory=dict)
+    shared: dict[RuleKey, Wanted] = field(default_factory=dict)
     """The flows of each key (table, priority, match) that has, or had, several flows with different actions that cannot
     be combined.
     """
@@ -76,10 +121,8 @@ def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> No
             changed[key] = _content(entry)
         if isinstance(entry, Rule):
             del rules[key]
-        elif entry[rule] > 1:
-            entry[rule] -= 1
         else:
-            del entry[rule]
+            entry.remove(rule)
             if not entry:
                 del rules[key]
                 _unshare(desired, key)
@@ -94,12 +137,12 @@ def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> No
             continue
 
         if isinstance(existing, Rule):
-            existing = {existing: 1}
+            existing = Wanted(existing)
             rules[key] = existing
         if not _is_conjunctive(rule.actions) and any(other.actions != rule.actions for other in existing):
             desired.shared[key] = existing
             desired.reshared[key] = None
-        existing[rule] = existing.get(rule, 0) + 1
+        existing.add(rule)
 
 
 def _unshare(desired: Desired, key: RuleKey) -> None:
@@ -153,27 +196,18 @@ def contents_of(desired: Desired) -> Iterator[tuple[RuleKey, Content]]:
 
 
 def _content(entry: Entry) -> Content:
-    return Content(entry.actions, entry.cookie) if isinstance(entry, Rule) else combine(entry)
+    return Content(entry.actions, entry.cookie) if isinstance(entry, Rule) else entry.content()
 
 
-def combine(rules: Collection[Rule]) -> Content:
-    """Combine the flows for one key.
-
-    Parts of conjunctive matches are merged, and a flow with other actions takes precedence over them.
-    """
-    # The first flow wins, so that a new port with the address of a running VM does not take the address away from it.
-    winner = next(iter(rules))
-    if _is_conjunctive(winner.actions):
-        merged = _merged(tuple(map(_ACTIONS, rules)))
-        if merged is not None:
-            return Content(merged, min(map(_COOKIE, rules)))
-        winner = next(rule for rule in rules if not _is_conjunctive(rule.actions))
-    return Content(winner.actions, winner.cookie)
+def _merged(parts: Collection[Rule | Content]) -> Content | None:
+    """One flow with the actions of several parts of conjunctive matches. None if one of them is an ordinary flow."""
+    actions = _conjunctions(tuple(map(_ACTIONS, parts)))
+    return None if actions is None else Content(actions, min(map(_COOKIE, parts)))
 
 
 @clearable_cache(16)
-def _merged(action_lists: tuple[Actions, ...]) -> Actions | None:
-    """The `conjunction` actions of several flows, in a fixed order. None if one of the flows is an ordinary one.
+def _conjunctions(action_lists: tuple[Actions, ...]) -> Actions | None:
+    """The `conjunction` actions of several flows, in a fixed order.
 
     The flows for the addresses of a set are shared by the same ACLs. With the cache, they get the same tuple, which is
     sorted and encoded only once.
