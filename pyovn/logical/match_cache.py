@@ -4,21 +4,24 @@ in these constants.
 A network has hundreds of thousands of matches, but only about a hundred *kinds*: the forms that remain when the
 constants are removed. Most matches contain `FIELD == CONSTANT` for fields that occur nowhere else in the match. All
 other matches are compiled one by one (see `compile`), with the same result.
+
+For example, `reg0[7] == 1 && (outport == @web && tcp.dst == 22)` has the same kind as the ACLs of other port groups
+with other L4 ports. The kind is compiled with two placeholders for the group's members, and without `tcp.dst`.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
-from functools import cache
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from pyovn.core.caches import clearable_cache, clearable_dict
-from pyovn.core.value import Value
+from pyovn.core.value import Value, replace
 from pyovn.logical.annotate import annotate, field_needs
 from pyovn.logical.compile import Compiled, Lookups, Part, Rule, Term, combine_terms, compile_match, terms_of
 from pyovn.logical.expression import And, Compare, Expression, Resident, conjoin
-from pyovn.logical.parser import parse
+from pyovn.logical.lexer import Cursor, LogicalError
+from pyovn.logical.parser import NO_SCOPE, Scope, parse, parse_field
 from pyovn.logical.symbols import SYMBOLS, Symbol
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
@@ -29,7 +32,10 @@ _ADDRESS = rf"{_OCTET}(?:\.{_OCTET}){{3}}|[0-9a-f:]*::[0-9a-f:]*"
 CONSTANT = rf'(?:({_ADDRESS})|((?:[0-9a-f]{{2}}:){{5}}[0-9a-f]{{2}})|(0|[1-9]\d{{0,4}})|"([^"\\]+)")'
 """A regular expression for an IP address, an Ethernet address, a small number, or a port name."""
 
-_SIMPLE = re.compile(rf'([a-z][\w.]*) == {CONSTANT}(?:/(\d+))?|(!?)is_chassis_resident\("([^"\\]+)"\)')
+_SIMPLE = re.compile(
+    rf'([a-z][\w.]*(?:\[\d+\.\.\d+\])?) == {CONSTANT}(?:/(\d+))?|(!?)is_chassis_resident\("([^"\\]+)"\)'
+)
+_IN_GROUP = re.compile(r"(inport|outport) == @([A-Za-z_][\w.]*)")
 SIMPLE_LOAD = re.compile(rf"([a-z][\w.]*(?:\[\d+\.\.\d+\])?) = {CONSTANT}")
 """`FIELD = CONSTANT`, as in actions."""
 
@@ -37,20 +43,31 @@ _NESTED_RESIDENT = re.compile(r'(?<=&& )is_chassis_resident\("([^"\\]+)"\)(?=\))
 _RESIDENT = {"": "resident", "!": "!resident"}
 _PORT = 0xFFFFFFFF
 _MAX_KINDS = 1 << 13
+_PLACEHOLDERS = {"first": 1, "second": 2}
+"""The ports that stand for a group's members, with their keys. Two give the same conjunctions as many."""
 
 
 class FilledPart(Value, frozen=True, gc=False):
     """A `FIELD == CONSTANT` or `is_chassis_resident` part of a match, whose constant is filled into the cached OpenFlow
     matches.
 
-    `about` is the field's name, "resident" or "!resident". A numeric constant is in `terms`. A port name is in `port`,
-    and `slot` is the flow key position for that port's tunnel key (-1 for `is_chassis_resident`).
+    `about` is the field as it is written, "resident" or "!resident". A numeric constant is in `terms`. A port name is
+    in `port`, and `slot` is the flow key position for that port's tunnel key (-1 for `is_chassis_resident`).
     """
 
     about: str
     terms: tuple[Term, ...] = ()
     port: str = ""
     slot: int = -1
+
+
+class _GroupPart(NamedTuple):
+    """An `inport == @GROUP` or `outport == @GROUP` part of a match."""
+
+    name: str
+    slot: int
+    keys: list[int]
+    """The tunnel keys of the members. There is at least one."""
 
 
 class _Kind(NamedTuple):
@@ -61,7 +78,7 @@ class _Kind(NamedTuple):
     rules: tuple[tuple[tuple[Term, ...], int, tuple[Part, ...]], ...]
     conjunctions: int
     overlaps: bool
-    """Whether the cached matches already test a field that is filled in later, for example through a prerequisite."""
+    """Whether a field that is filled in is tested twice, for example also through a prerequisite."""
 
 
 NOTHING = Compiled((), 0)
@@ -89,7 +106,7 @@ def _prefix(length: str | None, symbol: Symbol, bits: int) -> int:
     return symbol.full & ~(symbol.full >> int(length)) if symbol.bits == bits and int(length) <= bits else 0
 
 
-@cache
+@clearable_cache(1 << 10)
 def _layout(symbol: Symbol) -> tuple[tuple[int, int, int, int], ...]:
     """Where the flow key stores a symbol's value, as (position, right shift, left shift, mask) tuples.
 
@@ -112,6 +129,20 @@ def _fill_field(symbol: Symbol, value: int, mask: int) -> tuple[Term, ...]:
     return tuple([(at, found, part) for (at, found, _), part in zip(terms, asked) if part])
 
 
+@clearable_cache(1 << 10)
+def _symbol(text: str) -> Symbol | None:
+    """The symbol for `NAME`, or one for the bits `NAME[first..last]` of a register."""
+    if "[" not in text:
+        return SYMBOLS.get(text)
+    try:
+        whole, offset, bits = parse_field(Cursor(text), NO_SCOPE)
+    except LogicalError:
+        return None
+    if not whole.name.startswith("reg"):
+        return None
+    return replace(whole, bits=bits, parent=whole, offset=whole.offset + offset, full=(1 << bits) - 1)
+
+
 @clearable_cache(1 << 12)
 def read_part(text: str) -> FilledPart | None:
     """Parse `FIELD == CONSTANT` or `[!]is_chassis_resident("PORT")`; None for any other part of a match."""
@@ -121,14 +152,14 @@ def read_part(text: str) -> FilledPart | None:
     name, address, mac, number, port, length, negated, resident = match.groups()
     if resident:
         return FilledPart(_RESIDENT[negated], (), resident)
-    symbol = SYMBOLS.get(name)
+    symbol = _symbol(name)
     if symbol is None or symbol.predicate:
         return None
     if port:
         assert symbol.source is not None
         return None if symbol.bits or length else FilledPart(name, (), port, symbol.source.slot)
     value = constant(address, mac, number)
-    if value is None or value[1] > symbol.bits or not _layout(symbol) or (length and not address):
+    if value is None or value[1] > symbol.bits or not _layout(symbol) or (length and (not address or "[" in name)):
         return None
     mask = _prefix(length, symbol, value[1])
     return FilledPart(name, _fill_field(symbol, value[0], mask)) if mask else None
@@ -154,6 +185,29 @@ def parts_of(text: str) -> list[str]:
     return whole
 
 
+def _opened(parts: list[str]) -> Iterator[str]:
+    """The parts of a match, and those of a conjunction in parentheses, such as the match of an ACL.
+
+    The parentheses become parts of their own, so that different texts stay different.
+    """
+    for part in parts:
+        if part.startswith("(") and part.endswith(")") and "||" not in part:
+            yield from ("(", *parts_of(part[1:-1]), ")")
+        else:
+            yield part
+
+
+def _read_group(text: str, lookups: Lookups) -> _GroupPart | None:
+    """None for any other part of a match, and for a group without a known port."""
+    found = _IN_GROUP.fullmatch(text)
+    if found is None:
+        return None
+    field, name = found.groups()
+    keys = dict.fromkeys(map(lookups.port_key, lookups.scope.port_groups.get(name, ())))
+    known = [key for key in keys if key is not None]
+    return _GroupPart(name, SYMBOLS[field].subfield().field.slot, known) if known else None
+
+
 def _is_filled_in(part: Expression, filled: Sequence[FilledPart]) -> bool:
     """Whether `part` of the parsed match corresponds to one of `filled`, and so must be left out of the cached OpenFlow
     matches.
@@ -165,36 +219,63 @@ def _is_filled_in(part: Expression, filled: Sequence[FilledPart]) -> bool:
         return False
     if isinstance(part.value, str):
         return any(each.about == part.symbol.name and each.port == part.value for each in filled)
-    return any(each.about == part.symbol.name and bool(each.terms) for each in filled)
+    return any(_is_about(each.about, part) for each in filled if each.terms)
 
 
-def _kind_of(match: str, filled: Sequence[FilledPart], needs: Expression | None) -> _Kind | None:
-    """Compile `match` without the parts in `filled`, for the cache.
+def _is_about(field: str, compare: Compare) -> bool:
+    name, has_range, _ = field.partition("[")
+    symbol = _symbol(field)
+    assert symbol is not None
+    if name != compare.symbol.name:
+        return False
+    return not has_range or compare.mask << compare.symbol.offset == symbol.full << symbol.offset
+
+
+def _kind_of(
+    match: str, filled: Sequence[FilledPart], groups: Sequence[_GroupPart], needs: Expression | None
+) -> _Kind | None:
+    """Compile `match` without the parts in `filled`, and with placeholders in its port groups, for the cache.
 
     None if matches of this form must be compiled one by one.
     """
-    expression = parse(match)
+    members = {group.name: list(_PLACEHOLDERS)[: len(group.keys)] for group in groups}
+    expression = parse(match, Scope(port_groups=members))
     parts = expression.parts if isinstance(expression, And) else (expression,)
     rest = [part for part in parts if not _is_filled_in(part, filled)]
-    slots = [at for each in filled if each.terms for at, *_ in _layout(SYMBOLS[each.about])] + [
-        each.slot for each in filled if each.slot >= 0
-    ]
-    if len(rest) + len(filled) != len(parts) or len(set(slots)) < len(slots):
+    symbols = [symbol for each in filled if each.terms and (symbol := _symbol(each.about))]
+    slots = [at for symbol in symbols for at, *_ in _layout(symbol)]
+    port_slots = [each.slot for each in filled if each.slot >= 0]
+    slots += port_slots
+    port_slots += [group.slot for group in groups]
+    if len(rest) + len(filled) != len(parts) or len(set(port_slots)) < len(port_slots):
+        return None
+    # A number in `__inport` or `__outport` could be mistaken for a placeholder.
+    if groups and "__" in match:
         return None
     needed = [
         found for each in filled if each.about in SYMBOLS and (found := field_needs(SYMBOLS[each.about])) is not None
     ]
     if needs is not None:
         needed.append(annotate(needs))
-    common = compile_match(conjoin([annotate(conjoin(rest)), *needed]), Lookups())
-    overlaps = {tuple(term for term in rule.match.terms if term[0] in slots) for rule in common.rules}
-    if len(overlaps) > 1 or (any(overlaps) and common.conjunctions):
+    common = compile_match(conjoin([annotate(conjoin(rest)), *needed]), Lookups(_PLACEHOLDERS.get))
+    # A dimension of a conjunction has all bits of its field, such as those of xxreg0 for reg0 and reg1.
+    whole_fields = [at for symbol in symbols for at, *_ in _layout(symbol.base)]
+    if common.conjunctions and len(_terms_at(common, whole_fields)) > 1:
+        return None
+    overlaps = _terms_at(common, slots)
+    shares_slots = any(overlaps) or len(set(slots)) < len(slots)
+    if len(overlaps) > 1 or (shares_slots and common.conjunctions):
         return None
     return _Kind(
         tuple((rule.match.terms, rule.conjunction, rule.parts) for rule in common.rules),
         common.conjunctions,
-        any(overlaps),
+        shares_slots,
     )
+
+
+def _terms_at(compiled: Compiled, slots: list[int]) -> set[tuple[Term, ...]]:
+    """The different conditions that the matches have for these positions of the flow key."""
+    return {tuple(term for term in rule.match.terms if term[0] in slots) for rule in compiled.rules}
 
 
 _kinds: dict[tuple[object, ...], tuple[_Kind | None, Expression | None]] = clearable_dict()
@@ -207,19 +288,24 @@ def compile_alike(
     """Compile a match through the cache, adding the actions' prerequisites `needs` (not yet annotated) and the terms
     `besides`.
 
-    Returns None if the match cannot use the cache, as when it names an address set or port group. Raises LogicalError
-    for a syntax error.
+    Returns None if the match cannot use the cache, as when it names an address set. Raises LogicalError for a syntax
+    error.
     """
     filled: list[FilledPart] = []
+    groups: list[_GroupPart] = []
     key: list[object] = [id(needs)]
     if "||" in match and "is_chassis_resident" in match:
         # Replace `is_chassis_resident` by its value. Otherwise each port name would make a new form in the cache.
         match = _NESTED_RESIDENT.sub(lambda found: "1" if lookups.is_resident(found[1]) else "0", match)
-    for part in parts_of(match):
+    parts = parts_of(match)
+    for part in _opened(parts) if "(" in match else parts:
         found = read_part(part)
         if found is not None:
             key.append((found.about,))
             filled.append(found)
+        elif "@" in part and (group := _read_group(part, lookups)):
+            key.append((group.slot, len(group.keys) > 1))
+            groups.append(group)
         elif '"' in part or "$" in part or "@" in part:
             return None
         else:
@@ -231,9 +317,28 @@ def compile_alike(
             _kinds.clear()
         # Store `needs` with the entry to keep it alive, so that Python does not reuse its `id`, which is part of the
         # key.
-        known = _kinds[name] = _kind_of(match, filled, needs), needs
+        known = _kinds[name] = _kind_of(match, filled, groups, needs), needs
     kind = known[0]
-    return None if kind is None else _fill(kind, filled, lookups, besides)
+    if kind is None:
+        return None
+    compiled = _fill(kind, filled, lookups, besides)
+    for group in groups:
+        compiled = Compiled(tuple(_for_members(compiled.rules, group)), compiled.conjunctions)
+    return compiled
+
+
+def _for_members(rules: Sequence[Rule], group: _GroupPart) -> Iterator[Rule]:
+    """Repeat the matches that have a group's first placeholder for each member, and drop those with the second."""
+    first, second = ((group.slot, key, _PORT) for key in _PLACEHOLDERS.values())
+    for rule in rules:
+        terms = rule.match.terms
+        if first in terms:
+            at = terms.index(first)
+            before, after = terms[:at], terms[at + 1 :]
+            for key in group.keys:
+                yield Rule(Match((*before, (group.slot, key, _PORT), *after)), rule.conjunction, rule.parts)
+        elif second not in terms:
+            yield rule
 
 
 def _fill(kind: _Kind, filled: list[FilledPart], lookups: Lookups, terms: tuple[Term, ...]) -> Compiled:

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import random
+from contextlib import suppress
 
 import pytest
 
+from pyovn.core.value import replace
+from pyovn.logical import match_cache
 from pyovn.logical.compile import Compiled, Lookups, compile_match
 from pyovn.logical.expression import conjoin
 from pyovn.logical.lexer import LogicalError
@@ -14,7 +18,9 @@ from pyovn.logical.parser import parse
 from pyovn.packet import slot
 from tests.logical.recorded import PORTS, SCOPE, cases
 
-LOOKUPS = Lookups(PORTS.get, lambda port: port == "eth1", SCOPE)
+GROUPS = {"one": ["lsp3"], "two": ["lsp2", "eth0"], "partly": ["gone", "lsp1"], **SCOPE.port_groups}
+LOOKUPS = Lookups(PORTS.get, lambda port: port == "eth1", replace(SCOPE, port_groups=GROUPS))
+SAMPLES = int(os.environ.get("PYOVN_MATCHES", "1500"))
 ASKED = [
     "ip4.src == 10.0.0.7", "ip4.dst == 10.0.0.8", "ip4.dst == 10.0.0.9", "eth.src == 02:00:00:00:00:07",
     "arp.tpa == 10.0.0.1", "arp.op == 1", "ip4.dst == {10.0.0.8}", "nd_ns_mcast", "ip6.dst == ff02::1:ff00:7",
@@ -30,6 +36,11 @@ ASKED = [
     "ip6.src == fd00::5/128", "nd.target == fe80::7", "xxreg0 == fe80::5", "xxreg0 == fe80::/10", "reg1 == 10.0.0.0/31",
     "eth.dst == 02:00:00:00:00:07/40",
     "reg0 == 5/7", "ip4.src == 10.0.0.0/40", "reg0 == 10.0.0.1", "xxreg1 == 10.0.0.0/24", "ip6.dst == fe80::1::2",
+    "reg8[0..15] == 7", "reg8[0..15] == 9", "reg8[16..31] == 2", "reg8[16..31] == 3", "reg0[0..1] == 5",
+    "reg0[30..40] == 1", "reg0[0..31] == 10.0.0.0/8", "reg0[8..15] == 0", "tcp.dst[0..7] == 5", "tcp.dst >= 1000",
+    "tcp.dst == {22, 80}", "inport == @pg1", "outport == @pg1", "outport == @one", "inport == @one",
+    "outport == @two", "outport == @partly", "outport == @pg_empty", "outport == @unknown", "outport != @pg1",
+    "__outport == 0x1", "__outport == 17", "__inport == {1, 2}", "reg8[0..15] == 0x7",
 ]  # fmt: skip
 
 
@@ -43,7 +54,13 @@ def long_way(text: str, needs: str | None) -> Compiled:
 
 def drawn() -> list[str]:
     draw = random.Random(5)
-    return [" && ".join(draw.choices(ASKED, k=draw.randint(1, 4))) for _ in range(1500)]
+
+    def conjunction(most: int) -> str:
+        return " && ".join(draw.choices(ASKED, k=draw.randint(1, most)))
+
+    forms = ("{} && ({})", "({}) && ({})", "({})&&({})", "({}) || ({})", "{} && !({})", "{} && (({}))")
+    nested = [draw.choice(forms).format(conjunction(2), conjunction(3)) for _ in range(SAMPLES)]
+    return [conjunction(4) for _ in range(SAMPLES)] + nested
 
 
 @pytest.mark.parametrize("needs", [None, "ip4", "tcp"])
@@ -54,14 +71,29 @@ def test_cached_compilation_equals_a_full_one(needs: str | None) -> None:
         try:
             expected = long_way(text, needs)
         except LogicalError:
-            with pytest.raises(LogicalError):
-                compile_alike(text, needed, LOOKUPS)
+            with suppress(LogicalError):
+                assert compile_alike(text, needed, LOOKUPS) is None, text
             continue
         alike = compile_alike(text, needed, LOOKUPS)
         if alike is not None:
             filled += 1
             assert found(alike) == found(expected), text
     assert filled > 800
+
+
+@pytest.mark.parametrize(
+    "form",
+    [
+        "reg0[7] == 1 && (outport == @pg1 && ip4.src == 10.0.0.{0} && tcp.dst == {0})",
+        "reg8[0..15] == {0} && reg8[16..31] == 1",
+    ],
+)
+def test_matches_of_one_form_are_parsed_once(form, monkeypatch) -> None:
+    parsed = []
+    monkeypatch.setattr(match_cache, "_kinds", {})
+    monkeypatch.setattr(match_cache, "parse", lambda *given: parsed.append(given) or parse(*given))
+    assert all(compile_alike(form.format(number), None, LOOKUPS) for number in range(1, 20))
+    assert len(parsed) == 1
 
 
 def test_extra_field_matches_are_added_to_cached_flows() -> None:
