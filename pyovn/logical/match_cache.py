@@ -22,6 +22,7 @@ from pyovn.logical.compile import Compiled, Lookups, Part, Rule, Term, combine_t
 from pyovn.logical.expression import And, Compare, Expression, Resident, conjoin
 from pyovn.logical.lexer import Cursor, LogicalError
 from pyovn.logical.parser import NO_SCOPE, Scope, parse, parse_field
+from pyovn.logical.placeholders import Gap, StandIn, are_apart, gaps_of
 from pyovn.logical.symbols import SYMBOLS, Symbol
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
@@ -35,6 +36,7 @@ CONSTANT = rf'(?:({_ADDRESS})|((?:[0-9a-f]{{2}}:){{5}}[0-9a-f]{{2}})|(0|[1-9]\d{
 _SIMPLE = re.compile(
     rf'([a-z][\w.]*(?:\[\d+\.\.\d+\])?) == {CONSTANT}(?:/(\d+))?|(!?)is_chassis_resident\("([^"\\]+)"\)'
 )
+_IN_SET = re.compile(r"([a-z][\w.]*) == \$([A-Za-z_][\w.]*)")
 _IN_GROUP = re.compile(r"(inport|outport) == @([A-Za-z_][\w.]*)")
 SIMPLE_LOAD = re.compile(rf"([a-z][\w.]*(?:\[\d+\.\.\d+\])?) = {CONSTANT}")
 """`FIELD = CONSTANT`, as in actions."""
@@ -79,6 +81,8 @@ class _Kind(NamedTuple):
     conjunctions: int
     overlaps: bool
     """Whether a field that is filled in is tested twice, for example also through a prerequisite."""
+    gaps: tuple[Gap, ...]
+    """The place of each address set's placeholders."""
 
 
 NOTHING = Compiled((), 0)
@@ -208,6 +212,12 @@ def _read_group(text: str, lookups: Lookups) -> _GroupPart | None:
     return _GroupPart(name, SYMBOLS[field].subfield().field.slot, known) if known else None
 
 
+def _read_set(text: str, sets: Sequence[StandIn]) -> tuple[str, int] | None:
+    """The field and the first placeholder of `FIELD == $SET`."""
+    found = _IN_SET.fullmatch(text)
+    return next(((found[1], each.value) for each in sets if each.name == found[2]), None) if found else None
+
+
 def _is_filled_in(part: Expression, filled: Sequence[FilledPart]) -> bool:
     """Whether `part` of the parsed match corresponds to one of `filled`, and so must be left out of the cached OpenFlow
     matches.
@@ -232,14 +242,18 @@ def _is_about(field: str, compare: Compare) -> bool:
 
 
 def _kind_of(
-    match: str, filled: Sequence[FilledPart], groups: Sequence[_GroupPart], needs: Expression | None
+    match: str,
+    filled: Sequence[FilledPart],
+    groups: Sequence[_GroupPart],
+    sets: Sequence[StandIn],
+    needs: Expression | None,
 ) -> _Kind | None:
-    """Compile `match` without the parts in `filled`, and with placeholders in its port groups, for the cache.
+    """Compile `match` for the cache, without the parts in `filled`, and with placeholders in its groups and sets.
 
     None if matches of this form must be compiled one by one.
     """
     members = {group.name: list(_PLACEHOLDERS)[: len(group.keys)] for group in groups}
-    expression = parse(match, Scope(port_groups=members))
+    expression = parse(match, Scope({each.name: each.texts for each in sets}, members))
     parts = expression.parts if isinstance(expression, And) else (expression,)
     rest = [part for part in parts if not _is_filled_in(part, filled)]
     symbols = [symbol for each in filled if each.terms and (symbol := _symbol(each.about))]
@@ -257,7 +271,11 @@ def _kind_of(
     ]
     if needs is not None:
         needed.append(annotate(needs))
-    common = compile_match(conjoin([annotate(conjoin(rest)), *needed]), Lookups(_PLACEHOLDERS.get))
+    expression = conjoin([annotate(conjoin(rest)), *needed])
+    common = compile_match(expression, Lookups(_PLACEHOLDERS.get))
+    gaps = [gap for each in sets for gap in gaps_of(expression, each, 1) or ()]
+    if len(gaps) != len(sets) or not are_apart(common, gaps):
+        return None
     # A dimension of a conjunction has all bits of its field, such as those of xxreg0 for reg0 and reg1.
     whole_fields = [at for symbol in symbols for at, *_ in _layout(symbol.base)]
     if common.conjunctions and len(_terms_at(common, whole_fields)) > 1:
@@ -270,6 +288,7 @@ def _kind_of(
         tuple((rule.match.terms, rule.conjunction, rule.parts) for rule in common.rules),
         common.conjunctions,
         shares_slots,
+        tuple(gaps),
     )
 
 
@@ -283,13 +302,17 @@ _kinds: dict[tuple[object, ...], tuple[_Kind | None, Expression | None]] = clear
 
 
 def compile_alike(
-    match: str, needs: Expression | None, lookups: Lookups, besides: tuple[Term, ...] = ()
-) -> Compiled | None:
+    match: str,
+    needs: Expression | None,
+    lookups: Lookups,
+    besides: tuple[Term, ...] = (),
+    sets: Sequence[StandIn] = (),
+) -> tuple[Compiled, Sequence[Gap]] | None:
     """Compile a match through the cache, adding the actions' prerequisites `needs` (not yet annotated) and the terms
-    `besides`.
+    `besides`. `sets` has the placeholders for its address sets, and the result has a `Gap` for each.
 
-    Returns None if the match cannot use the cache, as when it names an address set. Raises LogicalError for a syntax
-    error.
+    Returns None if the match cannot use the cache, as when it names a set without placeholders. Raises LogicalError for
+    a syntax error.
     """
     filled: list[FilledPart] = []
     groups: list[_GroupPart] = []
@@ -306,6 +329,8 @@ def compile_alike(
         elif "@" in part and (group := _read_group(part, lookups)):
             key.append((group.slot, len(group.keys) > 1))
             groups.append(group)
+        elif "$" in part and (in_set := _read_set(part, sets)):
+            key.append(in_set)
         elif '"' in part or "$" in part or "@" in part:
             return None
         else:
@@ -317,14 +342,14 @@ def compile_alike(
             _kinds.clear()
         # Store `needs` with the entry to keep it alive, so that Python does not reuse its `id`, which is part of the
         # key.
-        known = _kinds[name] = _kind_of(match, filled, groups, needs), needs
+        known = _kinds[name] = _kind_of(match, filled, groups, sets, needs), needs
     kind = known[0]
     if kind is None:
         return None
     compiled = _fill(kind, filled, lookups, besides)
     for group in groups:
         compiled = Compiled(tuple(_for_members(compiled.rules, group)), compiled.conjunctions)
-    return compiled
+    return compiled, [gap._replace(name=each.name) for gap, each in zip(kind.gaps, sets)] if sets else ()
 
 
 def _for_members(rules: Sequence[Rule], group: _GroupPart) -> Iterator[Rule]:

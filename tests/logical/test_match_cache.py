@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import os
 import random
+import re
 from contextlib import suppress
 
 import pytest
 
 from pyovn.core.value import replace
 from pyovn.logical import match_cache
-from pyovn.logical.compile import Compiled, Lookups, compile_match
+from pyovn.logical.compile import Compiled, Lookups, compile_match, parse_match
+from pyovn.logical.constants import Format
 from pyovn.logical.expression import conjoin
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.match_cache import compile_alike
 from pyovn.logical.parser import parse
+from pyovn.logical.placeholders import gaps_of, stand_in
 from pyovn.packet import slot
 from tests.logical.recorded import PORTS, SCOPE, cases
 
@@ -77,8 +80,31 @@ def test_cached_compilation_equals_a_full_one(needs: str | None) -> None:
         alike = compile_alike(text, needed, LOOKUPS)
         if alike is not None:
             filled += 1
-            assert found(alike) == found(expected), text
+            assert found(alike[0]) == found(expected), text
     assert filled > 800
+
+
+def test_placeholders_of_address_sets_are_where_a_full_compilation_has_them() -> None:
+    draw = random.Random(6)
+    with_sets = ["ip4.src == $a", "ip4.src == $b", "ip4.dst == $b", "ip4.src != $a", "arp.spa == $a", "eth.src == $a"]
+    filled = 0
+    for _ in range(SAMPLES):
+        parts = draw.choices(with_sets, k=draw.randint(1, 2)) + draw.choices(ASKED, k=draw.randint(0, 2))
+        text = " && ".join(draw.sample(parts, len(parts)))
+        names = re.findall(r"\$(\w+)", text)
+        sets = [stand_in(name, Format.IPV4, number) for number, name in enumerate(dict.fromkeys(names))]
+        alike = None
+        with suppress(LogicalError):
+            alike = compile_alike(text, None, LOOKUPS, (), sets)
+        if alike is None:
+            continue
+        filled += 1
+        expression = parse_match(text, replace(LOOKUPS.scope, address_sets={each.name: each.texts for each in sets}))
+        compiled, gaps = alike
+        assert found(compiled) == found(compile_match(expression, LOOKUPS)), text
+        if compiled.rules:
+            assert [[gap] for gap in gaps] == [gaps_of(expression, each, names.count(each.name)) for each in sets], text
+    assert filled > SAMPLES // 10
 
 
 @pytest.mark.parametrize(
@@ -100,7 +126,7 @@ def test_extra_field_matches_are_added_to_cached_flows() -> None:
     besides = ((slot.METADATA, 7, (1 << 64) - 1),)
     alike = compile_alike("ip4.dst == 10.0.0.8", None, LOOKUPS, besides)
     assert alike is not None
-    assert [rule.match.at(slot.METADATA) for rule in alike.rules] == [7]
+    assert [rule.match.at(slot.METADATA) for rule in alike[0].rules] == [7]
 
 
 def test_action_prerequisites_are_part_of_the_match_cache_key() -> None:
@@ -110,4 +136,4 @@ def test_action_prerequisites_are_part_of_the_match_cache_key() -> None:
         compile_alike(text, needs, LOOKUPS)
         for needs in (None, parse("ip4"), parse("ip6"), conjoin([parse("ip4"), parse("tcp")]))
     ]
-    assert len({kind.rules for kind in kinds if kind is not None}) == 4
+    assert len({kind[0].rules for kind in kinds if kind is not None}) == 4

@@ -13,9 +13,11 @@ from itertools import repeat
 from typing import NamedTuple
 
 from pyovn.controller.rule import Rule
+from pyovn.core.caches import clearable_cache
 from pyovn.logical.constants import Format
 from pyovn.logical.parser import parse_member
 from pyovn.logical.placeholders import Gap, StandIn, common_format, fill, stand_in
+from pyovn.openflow.match import Match
 from pyovn.query import Engine, query
 from pyovn.schemas import sb
 
@@ -89,8 +91,15 @@ def set_members(db: Engine, name: str) -> tuple[tuple[str, str], ...]:
 def member_rule(pattern: RulePattern, text: str) -> tuple[Rule, ...]:
     """The flow of `pattern` with the address `text` in place of the placeholder; empty if the address does not fit."""
     rule, gap = pattern
+    match = _with_member(rule.match, gap, text)
+    return () if match is None else (Rule(rule.table, rule.priority, match, rule.actions, rule.cookie),)
+
+
+@clearable_cache(1 << 10)
+def _with_member(pattern: Match, gap: Gap, text: str) -> Match | None:
+    """Cached, because the ACLs that name a set have the same matches for its addresses, and can then share them."""
     member = parse_member(text)
     # Skip a member of the wrong width: while a set changes its address family, its old members may meet the new flows.
     if member is None or member.format.value != gap.symbol.bits:
-        return ()
-    return (Rule(rule.table, rule.priority, fill(rule.match, gap, member), rule.actions, rule.cookie),)
+        return None
+    return fill(pattern, gap, member)
