@@ -101,3 +101,30 @@ def test_conditions_built_in_python_are_normalized_and_evaluated(condition: Cond
 def test_condition_on_an_unknown_column_is_refused() -> None:
     with pytest.raises(OvsdbError, match="No column nme in table House"):
         settle_condition(House, Condition("nme", "==", 1), None)
+
+
+@pytest.mark.parametrize(
+    ("function", "wanted", "holds"),
+    [
+        ("includes", (10, 20), True),
+        ("includes", (10, 21), False),
+        ("includes", (), True),
+        ("excludes", (11, 30_000), True),
+        ("excludes", (11, 20), False),
+    ],
+)
+def test_members_are_looked_up_without_reading_a_large_set(function, wanted, holds) -> None:
+    read = []
+
+    class Number(int):
+        def __hash__(self) -> int:
+            read.append(self)
+            return super().__hash__()
+
+        def __lt__(self, other: int) -> bool:
+            read.append(self)
+            return super().__lt__(other)
+
+    room = Room(B, ports=tuple(map(Number, range(0, 20_000, 2))))
+    assert conditions.test_of(Room, Condition("ports", function, wanted))(room) is holds
+    assert len(read) < 50

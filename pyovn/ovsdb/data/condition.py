@@ -9,6 +9,7 @@ from typing import Any
 
 from pyovn.core.value import replace as with_fields
 from pyovn.ovsdb.data.atom import Resolve, compact, syntax_error
+from pyovn.ovsdb.data.difference import FEW, has
 from pyovn.ovsdb.data.schema import BaseType, Column, TableSchema, Type, describe
 from pyovn.ovsdb.data.value import Reader, reader, settler
 from pyovn.ovsdb.errors import OvsdbError
@@ -138,8 +139,15 @@ def _containment(type_: Type, get: Callable[[Table], Any], wanted: Any, function
         return lambda row: not wanted.items() & get(row).items()
     members = _members(wanted)
     if function == "includes":
-        return lambda row: members.issubset(_members(get(row)))
-    return lambda row: members.isdisjoint(_members(get(row)))
+        return lambda row: _count_held(get(row), members) == len(members)
+    return lambda row: not _count_held(get(row), members)
+
+
+def _count_held(held: Any, members: frozenset[Any]) -> int:
+    """How many of `members` a set or optional value has. The work follows the smaller of the two."""
+    if isinstance(held, tuple) and len(held) > FEW * len(members):
+        return sum([has(held, member) for member in members])
+    return len(members & _members(held))
 
 
 def _members(held: Any) -> frozenset[Any]:
