@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import posix
 import sys
 
@@ -16,7 +17,7 @@ from pyovn.command_io.ending import end, entry_point
 from pyovn.command_io.environment import environment
 from pyovn.command_io.plain_client import PlainClient
 from pyovn.core.paths import default_ovs_db
-from pyovn.core.role import reach_packages
+from pyovn.core.role import is_lean, reach_packages
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -78,6 +79,9 @@ def _process_for(name: str, remote: str, options: Options, env: Mapping[str, str
         from pyovn.runtime.process.lasting import restart_if_lean
 
         restart_if_lean()
+    elif name != "wait" and is_lean():
+        # Objects live as long as the command, so garbage collection would only cost time.
+        gc.disable()
     is_plain = name not in LASTING and name not in WITH_ENGINE and "ssl:" not in remote and "," not in remote
     if is_plain and not options.of((*DAEMON, *LOGGING, *TLS, *REPLAY)):
         return PlainClient()

@@ -7,7 +7,7 @@ from pyovn.cli.client import CommandError
 from pyovn.cli.ovsdb_client.job import json_in
 from pyovn.cli.ovsdb_client.watch import cell, monitor, monitor_cond, monitor_cond_since
 from pyovn.cli.table import Cell, Grid, json_text, word
-from pyovn.ovsdb.data.types import column_of_json
+from pyovn.ovsdb.data.types import Column, column_of_json
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -111,11 +111,20 @@ def _dump(job: Job) -> None:
         known = {
             column: column_of_json(column, tables[name]["columns"].get(column, {"type": "uuid"})) for column in columns
         }
-        rows = [[cell(known[column], row[column]) for column in columns] for row in found]
+        by_column = [_cells(known[column], [row[column] for row in found]) for column in columns]
+        rows = list(map(list, zip(*by_column)))
         # Rows are sorted by their ordinary columns first, and only then by `_uuid` and `_version`.
         order = sorted(range(len(columns)), key=lambda place: columns[place].startswith("_"))
         rows.sort(key=lambda row: [row[place].string for place in order])
         job.print(Grid(columns, rows), f"{name} table", first=name == chosen[0])
+
+
+def _cells(column: Column, values: list[Any]) -> list[Cell]:
+    """Most columns have the same value in most rows, so a value that repeats is formatted once."""
+    cells: list[Cell] = []
+    for value in values:
+        cells.append(cells[-1] if cells and cells[-1].json == value else cell(column, value))
+    return cells
 
 
 def _backup(job: Job) -> None:
