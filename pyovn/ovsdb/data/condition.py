@@ -9,12 +9,15 @@ from typing import Any
 
 from pyovn.core.value import replace as with_fields
 from pyovn.ovsdb.data.atom import Resolve, compact, syntax_error
-from pyovn.ovsdb.data.difference import FEW, has
+from pyovn.ovsdb.data.difference import has
 from pyovn.ovsdb.data.schema import BaseType, Column, TableSchema, Type, describe
 from pyovn.ovsdb.data.value import Reader, reader, settler
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Condition
 from pyovn.ovsdb.row import Table, table_schema
+
+WORTH_A_SEARCH = 16
+"""In a set that is this many times as large as the wanted members, each of them is found by binary search."""
 
 Test = Callable[[Table], bool]
 
@@ -145,7 +148,7 @@ def _containment(type_: Type, get: Callable[[Table], Any], wanted: Any, function
 
 def _count_held(held: Any, members: frozenset[Any]) -> int:
     """How many of `members` a set or optional value has. The work follows the smaller of the two."""
-    if isinstance(held, tuple) and len(held) > FEW * len(members):
+    if isinstance(held, tuple) and len(held) > WORTH_A_SEARCH * len(members):
         return sum([has(held, member) for member in members])
     return len(members & _members(held))
 
