@@ -104,13 +104,14 @@ def test_idle_megaflow_ends_with_the_ethernet_address_that_it_has_learned(board)
     assert not origins(board)
 
 
-def test_address_that_returns_to_its_former_port_misses_and_is_learned_at_once(board):
+@pytest.mark.parametrize("away_s", [1, 12])
+def test_address_that_returns_to_its_former_port_misses_and_is_learned_at_once(board, away_s):
     board.add("actions=normal")
     board.send("p3", frame(OUTSIDE))
     for port in ("p1", "p1", "p2"):
         board.send(port, frame(GUEST, OUTSIDE))
         wait(board, 2)
-    wait(board, 12)
+    wait(board, away_s)
     assert "p1" not in origins(board)
     assert "p2" in origins(board)
     board.send("p1", frame(GUEST, OUTSIDE))

@@ -13,6 +13,13 @@ def test_mac_address_is_found_on_the_port_where_it_was_last_learned() -> None:
     assert (find(table, 0, 7), find(table, 5, 7), find(table, 0, 8)) == (2, None, None)
 
 
+def test_packet_that_is_reported_late_does_not_undo_a_later_move() -> None:
+    table = MacTable()
+    learn(table, 0, 7, 2, now=5.0)
+    assert learn(table, 0, 7, 1, now=4.5) == ()
+    assert find(table, 0, 7) == 2
+
+
 def test_idle_mac_entries_expire() -> None:
     table = MacTable(idle_s=10.0)
     learn(table, 0, 7, 1, now=0.0)

@@ -15,6 +15,7 @@ from pyovn.openflow.action import Output
 from pyovn.openflow.match import Match
 from pyovn.openflow.text.match_text import parse_match
 from pyovn.ovsdb.operation import EVERY, Insert, Mutate, Mutation, Named, Update
+from pyovn.packet.ethernet import BROADCAST
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.commands.flows import purge
 from pyovn.vswitch.datapath import overlap, rounds
@@ -27,7 +28,7 @@ from pyovn.vswitch.model.ofproto import FEW_MEGAFLOWS
 from pyovn.vswitch.model.rule import Rule
 from pyovn.vswitch.xlate.hash_prefixes import choose
 from pyovn.vswitch.xlate.translate import TRANSLATIONS
-from tests.vswitch.board import make_board, parse_rule, udp
+from tests.vswitch.board import ethernet, make_board, parse_rule, udp
 from tests.work import lines_run
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
@@ -330,6 +331,20 @@ def test_revalidation_that_takes_long_keeps_all_megaflows():
     board.settle()
     assert len(megaflows(board)) == 500
     assert {megaflow.actions[0].port.name for megaflow in megaflows(board)} == {"p3"}
+
+
+def test_sweep_deletes_most_megaflows_of_broadcasts_instead_of_translating_them():
+    board = make_board("p1", "p2", "p3")
+    board.add("actions=move:eth_src[0..15]->reg0[0..15],2")
+    frames = [ethernet(2 * neighbor, BROADCAST, 0x806, bytes(28)) for neighbor in range(100)]
+    for frame in frames * 2:
+        board.send("p1", frame)
+    board.steps_per_share(10)
+
+    translations = TRANSLATIONS.count
+    board.add("actions=move:eth_src[0..15]->reg0[0..15],3")
+    assert TRANSLATIONS.count - translations <= 10
+    assert all(board.send("p1", frame) == [("p3", frame)] for frame in frames)
 
 
 def test_long_sweep_deletes_the_megaflows_of_single_packets_and_keeps_the_busy_ones():

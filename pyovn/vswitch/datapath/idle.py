@@ -24,6 +24,10 @@ CROWDED_S = 1.0
 """When the table is nearly full, the ports that hold at least an average share of it lose the megaflows that are unused
 for this long.
 """
+MOVING_S: Final = 2.0
+"""A megaflow whose next packet would move a MAC address expires after this time, so that the packet misses and the
+address moves at once. An address that keeps flapping does not send its traffic through the slow path.
+"""
 _SCANNED_AT_ONCE: Final = 256
 
 EXPIRED = counter("megaflow_expired")
@@ -34,13 +38,22 @@ def is_expired(ofproto: Ofproto, megaflow: Megaflow, now: float) -> bool:
     """Whether a megaflow has been unused for too long."""
     rounds = ofproto.rounds
     if megaflow.used >= now - rounds.max_idle_s:
-        return False
+        return megaflow.used < now - MOVING_S and not rounds.is_max_idle_set and _moves_address(megaflow)
     return (
         rounds.is_max_idle_set
         or not ofproto.datapath.keeps_idle_megaflows
         or megaflow.used < now - KEPT_S
         or not _may_wait(megaflow)
     )
+
+
+def _moves_address(megaflow: Megaflow) -> bool:
+    for learning in megaflow.learning:
+        if isinstance(learning, LearnAddress):
+            known = learning.bridge.macs.learned.get((learning.vlan, learning.address))
+            if known is not None and not known.is_static and known.port != learning.port:
+                return True
+    return False
 
 
 def _may_wait(megaflow: Megaflow) -> bool:

@@ -73,7 +73,10 @@ def find(table: MacTable, vlan: int, address: int) -> int | None:
 
 
 def learn(table: MacTable, vlan: int, address: int, port: int, *, now: float) -> tuple[Key, ...]:
-    """Learn an address on `port`. Returns the keys whose entries have changed or were evicted."""
+    """Learn an address on `port`. Returns the keys whose entries have changed or were evicted.
+
+    A datapath reports its packets late, so `now` may be before the packet that has moved the address since.
+    """
     key = (vlan, address)
     old = table.learned.get(key)
     if old is None:
@@ -86,6 +89,8 @@ def learn(table: MacTable, vlan: int, address: int, port: int, *, now: float) ->
     has_moved = old.port != port
     if old.is_static:
         NOT_MOVED.count += has_moved
+        return ()
+    if now < old.seen_at:
         return ()
     # Add the address again, which makes it the most recently seen.
     forget(table, key)
