@@ -33,7 +33,7 @@ from pyovn.controller.tables import OUTPORT, OFTable
 from pyovn.openflow.action import Conjunction, Output
 from pyovn.openflow.match import Asked, Match
 from pyovn.packet.address_list import IpAddress, parse_address_list, parse_mac_mappings
-from pyovn.query import Engine, index, some
+from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds
@@ -111,6 +111,12 @@ def _mappings(text: str) -> list[tuple[str, int]]:
     return pairs
 
 
+@query
+def chassis_mac_on(db: Engine, network: str) -> int | None:
+    """This host's MAC address on a physical network, if it has one."""
+    return dict(_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or "")).get(network)
+
+
 def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows of a localnet port that replace router MAC addresses on output, and restore them on input."""
     row = db.get(sb.PortBinding, ref)
@@ -119,8 +125,7 @@ def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
     if row is None or row.type != LOCALNET or keys is None or plug is None:
         return
 
-    macs = dict(_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or ""))
-    chassis_mac = macs.get(PortOptions.network_name(row.options))
+    chassis_mac = chassis_mac_on(db, PortOptions.network_name(row.options))
     routers = sorted(ROUTER_PORTS(db, row.datapath), key=lambda router: (router.is_centralized, router.mac, router.ref))
     if routers:
         yield from _input_rules(db, row, keys, plug, routers)

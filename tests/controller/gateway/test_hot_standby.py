@@ -66,6 +66,19 @@ def test_router_is_announced_before_the_engine_has_followed_a_takeover(monkeypat
     assert site.lost(3, lambda: site.net.stop("gw1"), INBOUND)[0] <= POWER_S
 
 
+def test_takeover_does_not_show_the_physical_network_an_address_that_the_hosts_replace():
+    site = Site(db1="c1")
+    for number, host in enumerate(("c1", *site.gateways)):
+        site.set(f"ovn-chassis-mac-mappings=second:02:00:00:00:ee:0{number}", host)
+    site.nbctl("lsp-add-localnet-port db db-wire second")
+    site.nbctl("set Logical_Router_Port r1-db options:reside-on-redirect-chassis=true")
+    site.settle()
+    mac = site.nbctl("--bare --columns=mac list Logical_Router_Port r1-db").strip()
+    with site.net.capture("second", f"eth.src == {mac}") as frames:
+        site.net.must("gw1", "pyovn drain")
+    assert not frames
+
+
 def test_standby_has_few_more_flows_than_a_cold_one():
     hot, cold = (len(flows(Site(*settings), "gw2")) for settings in ((), OFF))
     assert cold < hot <= 1.15 * cold
