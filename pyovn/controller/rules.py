@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.controller.binding.duties import PARTNERS
+from pyovn.controller.binding.duties import PARTNERS, SHARED_PORTS
 from pyovn.controller.binding.hot_standby import READING_TABLES
 from pyovn.controller.binding.standby_bits import reload_rules
 from pyovn.controller.copying.copier import stream_rules
+from pyovn.controller.copying.resets import reset_rules
 from pyovn.controller.evpn.flows import broadcast_rules, ip_rules, mac_rules, vtep_rules
 from pyovn.controller.evpn.vteps import IPS, MACS, REACHABLE, VTEPS
 from pyovn.controller.facts import Process
@@ -54,6 +55,7 @@ _SINGLE = bag(
     (sb.Chassis, other_chassis_rules),
     (PARTNERS, status_rules),
     (PARTNERS, stream_rules),
+    (SHARED_PORTS, reset_rules),
     (Process, answer_rules),
     (sb.MulticastGroup, multicast_rules),
     (sb.LoadBalancer, hairpin_rules),

@@ -27,30 +27,31 @@ COMMAND_S = PATIENCE_S + ROUTERS // 2
 """The time for a command that moves or compiles all routers."""
 THINKING_S = 0.2
 """A server answers after this time, so that most moves meet a young connection on which the client is silent."""
+BALANCED_THINKING_S = 0.02
+"""A backend answers so soon that its connection has no copy yet."""
+VIP_PORT, BACKEND_PORT = 80, 8080
 _OF_MOVES = re.compile("yield|Claiming lport|Changing chassis|BFD state|opened log")
 
 
 class Requests(Pulse):
     """One short TCP connection after the other."""
 
-    def __init__(self, client, server, address):
+    def __init__(self, client, listener, target, thinking_s):
         self._client = client
-        self._listener = open_socket(server, address, "tcp")
-        self._listener.settimeout(PATIENCE_S)
-        self._listener.bind((address, 0))
-        self._listener.listen()
-        super().__init__(f"the requests of {client.name}", self._request, 0.01)
+        self._listener = listener
+        self._target = target
+        self._thinking_s = thinking_s
+        super().__init__(f"the requests of {client.name} to {target[0]}", self._request, 0.01)
 
     def _request(self):
-        address = self._listener.getsockname()
-        with open_socket(self._client, address[0], "tcp") as near:
+        with open_socket(self._client, self._target[0], "tcp") as near:
             near.settimeout(PATIENCE_S)
-            near.connect(address)
+            near.connect(self._target)
             near.sendall(b"?")
             with self._listener.accept()[0] as far:
                 far.settimeout(PATIENCE_S)
                 question = far.recv(1)
-                time.sleep(THINKING_S)
+                time.sleep(self._thinking_s)
                 far.sendall(b"!")
                 if (question, near.recv(1)) != (b"?", b"!"):
                     raise ConnectionError("a request has got no answer")
@@ -61,9 +62,30 @@ class Requests(Pulse):
         self._listener.close()
 
 
+def listen(server, address, port=0):
+    listener = open_socket(server, address, "tcp")
+    listener.settimeout(PATIENCE_S)
+    listener.bind((address, port))
+    listener.listen()
+    return listener
+
+
+def vip_of(router):
+    return router.public_address(192)
+
+
+def start_traffic(net, router, vm):
+    """Yields a download and requests through SNAT, and requests through the load balancer."""
+    yield Download(vm, net.outside, UPLINK)
+    listener = listen(net.outside, UPLINK)
+    yield Requests(vm, listener, listener.getsockname(), THINKING_S)
+    backend = listen(vm, VM_ADDRESS, BACKEND_PORT)
+    yield Requests(net.outside, backend, (vip_of(router), VIP_PORT), BALANCED_THINKING_S)
+
+
 @pytest.fixture(scope="module")
 def cloud():
-    """The first and the last routers of each gateway have a VM behind SNAT."""
+    """The first and the last routers of each gateway have a VM behind SNAT and a load balancer."""
     need()
     with running_gateways(UPSTREAM, on_module=True, gateways=GATEWAYS) as net, contextlib.ExitStack() as stack:
         for gateway in net.gateways if UPSTREAM else ():
@@ -73,15 +95,17 @@ def cloud():
         for router in sorted({*routers[:GATEWAYS], *routers[-GATEWAYS:]}):
             snat = f"lr-nat-add {router.name} snat {router.public_address(64)} {VM_ADDRESS}"
             net.central.nbctl(f"lr-nat-del {router.name} -- {snat}")
+            balancer = f"lb-add {router.name} {vip_of(router)}:{VIP_PORT} {VM_ADDRESS}:{BACKEND_PORT}"
+            net.central.nbctl(f"{balancer} -- lr-lb-add {router.name} {router.name}")
             net.boot(router)
         net.central.sh("ovn-nbctl --wait=hv sync", COMMAND_S)
         net.await_sessions()
         await_preferred_gateways(net)
 
         traffic = []
-        for vm in net.vms.values():
-            for kind in (Download, Requests):
-                traffic.append(stack.enter_context(contextlib.closing(kind(vm, net.outside, UPLINK))))
+        for router, vm in net.vms.items():
+            for each in start_traffic(net, router, vm):
+                traffic.append(stack.enter_context(contextlib.closing(each)))
         yield net, traffic
         assert [line for host in net.hosts for line in host.complaints() if "Traceback" in line] == []
 

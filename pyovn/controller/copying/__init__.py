@@ -8,7 +8,7 @@ A router's NAT lives in conntrack, so without copies a move breaks its connectio
    stream (`channel.py`, `items.py`). After any restart, the stream begins anew, and so do the subscriptions.
 4. gw2 writes the copies into its own table at once (`receiver.py`, `table.py`). So a takeover has nothing to wait for.
 5. Before a planned move, even the youngest connections are copied (`hurry.py`). If gw1 is alive after a move, it hands
-   over those that are still left (`handover.py`).
+   over those that are still left (`handover.py`). Until then, gw2 lets no reset end them (`resets.py`).
 
 A copy has a *lease*: a short timeout, which its gateway keeps renewing. So a copy that nobody knows of any more ends by
 itself. Only a gateway of the router can create one. Begin with `copier.py` and `work.py`.

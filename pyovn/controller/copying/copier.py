@@ -6,6 +6,8 @@ from collections.abc import Callable, Iterator
 
 from pyovn.catalogue.gateway_state import CopyingState
 from pyovn.controller.copying import channel
+from pyovn.controller.copying.hurry import Move
+from pyovn.controller.copying.resets import Expectations
 from pyovn.controller.copying.table import SwitchTable, Table
 from pyovn.controller.copying.work import Work
 from pyovn.controller.copying.zones import PEERS, ZONES
@@ -38,6 +40,9 @@ class Copier:
         self._table_key: tuple[int, bool] | None = None
         self._session = 0
         self._started_at: float | None = None
+        self._expectations = Expectations(db)
+        self._has_news = False
+        """Whether the last `follow` has changed the flows that are wanted, or got ready for a move."""
 
     def receive(self, request: Request, now: float) -> bool:
         """Handle a frame from a partner's tunnel; returns whether it is valid."""
@@ -47,12 +52,12 @@ class Copier:
             return False
         return self._work.receive(peer, frame, now)
 
-    def follow(self, now: float, *, has_flows: bool, are_flows_current: bool, is_moving: bool) -> None:
+    def follow(self, now: float, *, has_flows: bool, are_flows_current: bool, move: Move | None) -> None:
         """Do the work that is due. `has_flows` says that the switch has had all flows in this session, and
-        `are_flows_current` that it has confirmed the latest. `is_moving` says that this gateway is about to yield or
-        return.
+        `are_flows_current` that it has confirmed the latest.
         """
         db = self._db
+        self._has_news = False
         if not wants_copies(db):
             self._stop()
             store(db, Copying, COPYING, None)
@@ -65,8 +70,11 @@ class Copier:
             return
 
         self._follow_roles(work, now)
-        is_moving = is_moving and not (self._awaits_snapshots(work) or self._owes_snapshots(work))
-        work.drive_table(now, are_flows_current=are_flows_current, is_moving=is_moving)
+        if move is not None and (self._awaits_snapshots(work) or self._owes_snapshots(work)):
+            move = None
+        before = work.hurry.ready_for, db.revision
+        work.drive_table(now, are_flows_current=are_flows_current, move=move)
+        self._has_news = (work.hurry.ready_for, db.revision) != before
         if work.table.obstacle:
             self._stop(keeps_choice=True)
             store(db, Copying, COPYING, Copying(work.table.obstacle))
@@ -88,10 +96,11 @@ class Copier:
             table: Table = SwitchTable(self._switch)
         else:
             table = self.open_kernel_table()
-        self._work = Work(table, self._new_session)
+        self._work = Work(table, self._expectations, self._new_session)
         self._db.rewind((ZONES, PEERS))
 
     def _stop(self, *, keeps_choice: bool = False) -> None:
+        self._expectations.end_all()
         if self._work is not None:
             self._work.table.close()
             self._work = None
@@ -119,14 +128,14 @@ class Copier:
     @property
     def has_work(self) -> bool:
         """Whether `follow` should be called again at once."""
-        return self._work is not None and self._work.table.has_work
+        return self._has_news or (self._work is not None and self._work.table.has_work)
 
     @property
     def awaits_copies(self) -> bool:
         """Whether this host lacks the connections of a router that it would take back."""
         if self._work is None:
             return self._table_key is None and wants_copies(self._db)
-        return self._awaits_snapshots(self._work) or not self._work.is_ready_to_move
+        return self._awaits_snapshots(self._work) or not self._work.is_ready_for(Move.RETURN)
 
     def _awaits_snapshots(self, work: Work) -> bool:
         # The gateway decides whether to return before `follow` has seen the latest roles.
@@ -135,7 +144,8 @@ class Copier:
     @property
     def owes_copies(self) -> bool:
         """Whether the next gateway lacks the connections of a router that is active here."""
-        return self._work is not None and (self._owes_snapshots(self._work) or not self._work.is_ready_to_move)
+        work = self._work
+        return work is not None and (self._owes_snapshots(work) or not work.is_ready_for(Move.YIELD))
 
     def _owes_snapshots(self, work: Work) -> bool:
         return bool(work.sender.missing()) or any(map(work.sender.owes_snapshot, self._db.items(ZONES)))

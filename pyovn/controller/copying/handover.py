@@ -234,15 +234,18 @@ class Arrivals:
             if arrival is not None and arrival.is_active:
                 arrival.refused.add(record)
 
-    def confirm(self) -> None:
-        """Confirm the handovers that have ended. All their writes must be done."""
+    def confirm(self) -> list[Zone]:
+        """Confirm the handovers that have ended; returns their zones. All their writes must be done."""
+        confirmed = []
         while self._unconfirmed:
             arrival = self._unconfirmed.popleft()
-            if not arrival.is_active:
+            if not (arrival.is_active and arrival.finished):
                 continue
             for peer in sorted(arrival.finished):
                 self._send(peer, Item(Kind.TAKEN, arrival.zone.id, number=len(arrival.refused)))
             arrival.finished.clear()
+            confirmed.append(arrival.zone)
+        return confirmed
 
     def run_timers(self, now: float) -> list[Zone]:
         """Returns the zones whose takeover is now `HANDOVER_S` ago."""

@@ -54,6 +54,9 @@ class Kind(IntEnum):
     # Before a planned move (`hurry.py`).
     HURRY = 14
     CAUGHT_UP = 15
+    """The answer to `HURRY`, with the same number."""
+    WILL_YIELD = 16
+    """The sender is about to hand over all its zones."""
 
 
 class Item(NamedTuple):

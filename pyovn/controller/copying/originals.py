@@ -141,9 +141,9 @@ class Originals:
     def _scan_due(self) -> float:
         if self._scanned is not None or self._owes_scan:
             return 0.0
-        if not self.lasting:
-            return NEVER
         is_needed = self._are_events_lost or self.unscanned
+        if not self.lasting or (self.hurries and not is_needed):
+            return NEVER
         return self._scanned_at + self._rest_s * (1 if is_needed else ROUTINE)
 
     def follow_events(self, table: Table, now: float) -> bool:

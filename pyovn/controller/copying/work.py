@@ -7,10 +7,11 @@ from collections.abc import Callable, Collection, Iterator
 from pyovn.controller.copying import channel, items
 from pyovn.controller.copying.channel import Channel
 from pyovn.controller.copying.handover import HANDOVER_S, Arrivals, Departures
-from pyovn.controller.copying.hurry import Hurry
+from pyovn.controller.copying.hurry import Hurry, Move
 from pyovn.controller.copying.items import NO_ZONE, Item, Kind, Outbox
 from pyovn.controller.copying.originals import Originals
 from pyovn.controller.copying.receiver import MAX_COPIES, Receiver
+from pyovn.controller.copying.resets import Expectations
 from pyovn.controller.copying.sender import Sender
 from pyovn.controller.copying.table import Table, Writes
 from pyovn.controller.copying.zones import Zone
@@ -43,7 +44,7 @@ class _Stream:
 class Work:
     """The state for one table. A restarted switch may have lost its connections, so everything then begins anew."""
 
-    def __init__(self, table: Table, new_session: Callable[[float], int]) -> None:
+    def __init__(self, table: Table, expectations: Expectations, new_session: Callable[[float], int]) -> None:
         self.table = table
         self._writes = Writes()
         self._urgent_writes = Writes()
@@ -51,7 +52,8 @@ class Work:
         self.sender = Sender(self.originals, self._send)
         self.receiver = Receiver(self._writes, self._urgent_writes, self._send)
         self.departures = Departures(self._send, self._has_greeted)
-        self._hurry = Hurry(self.originals, self._send)
+        self.hurry = Hurry(self.originals, self._send, self._prepare_return)
+        self._expectations = expectations
         self._arrivals = Arrivals(self._urgent_writes, self._send)
         self._streams: dict[str, _Stream] = {}
         self._new_session = new_session
@@ -118,7 +120,9 @@ class Work:
         elif item.kind in TO_SENDER:
             self.sender.receive(peer, item)
         elif item.kind in (Kind.HURRY, Kind.CAUGHT_UP):
-            self._hurry.receive(peer, item)
+            self.hurry.receive(peer, item)
+        elif item.kind is Kind.WILL_YIELD:
+            self._expectations.begin((each for each in self._zones.values() if each.role.source == peer), now)
         elif item.kind is Kind.TAKEN:
             self.departures.receive(peer, item)
         elif zone is None:
@@ -225,10 +229,13 @@ class Work:
             self.originals.catch_up()
         self._has_new_leaving = False
 
-    @property
-    def is_ready_to_move(self) -> bool:
+    def _prepare_return(self, now: float) -> None:
+        returning = (zone for zone in self._zones.values() if zone.role.is_preferred)
+        self._expectations.begin((zone for zone in returning if self._has_greeted(zone.role.source or "")), now)
+
+    def is_ready_for(self, move: Move) -> bool:
         """Whether the peers that can do so have brought the copies up to the moment."""
-        return self._hurry.is_ready or not (self._zones and any(map(self._has_greeted, self._streams)))
+        return self.hurry.ready_for is move or not (self._zones and any(map(self._has_greeted, self._streams)))
 
     # The table
 
@@ -237,15 +244,17 @@ class Work:
         """Whether nobody needs to know the table's contents, as beside a gateway that takes no copies."""
         return not (self._streams or self._leaving or self.receiver.count)
 
-    def drive_table(self, now: float, *, are_flows_current: bool, is_moving: bool) -> None:
-        """Take the table's result, and give it the next request. `is_moving` says that a planned move is next."""
+    def drive_table(self, now: float, *, are_flows_current: bool, move: Move | None) -> None:
+        """Take the table's result, and give it the next request."""
         self._take_result(now)
+        self._expectations.follow(self._streams, now, are_flows_current=are_flows_current)
         if self.table.is_busy or self.table.obstacle or not self._zones:
             return
         self._follow_leaving(now, are_flows_current=are_flows_current)
-        self._hurry.follow(list(filter(self._has_greeted, self._streams)), now, is_moving=is_moving)
+        is_prepared = not (self._writes or self._urgent_writes or self._expectations.awaits_flows)
+        self.hurry.follow(move, list(filter(self._has_greeted, self._streams)), now, is_prepared=is_prepared)
         if not self._urgent_writes:
-            self._arrivals.confirm()
+            self._expectations.end(zone.name for zone in self._arrivals.confirm())
         self.receiver.note_written()
         self._run_timers(now)
         if self._writes and self.receiver.needs_usage:

@@ -51,6 +51,7 @@ class Role(NamedTuple):
 class Zone(NamedTuple):
     id: bytes
     """A hash of the zone's name, which is the same on all hosts."""
+    name: str
     number: int
     limit: int | None
     role: Role
@@ -98,15 +99,22 @@ def _zone_names(db: Engine, port: sb.PortBinding) -> Iterator[str]:
             yield switch_port.logical_port
 
 
+@query
+def zone_names(db: Engine, ref: str) -> frozenset[str]:
+    """The zones of a gateway port whose connections this host copies, or has copies of."""
+    port = db.get(sb.PortBinding, ref) if wants_copies(db) else None
+    if port is None or duty_of(db, ref) is None:
+        return frozenset()
+    return frozenset(_zone_names(db, port))
+
+
 def _roles(db: Engine, ref: str) -> Iterator[tuple[str, Role]]:
-    if not wants_copies(db):
-        return
-    port = db.get(sb.PortBinding, ref)
-    duty = duty_of(db, ref)
-    if port is None or duty is None:
+    names = zone_names(db, ref)
+    duty = duty_of(db, ref) if names else None
+    if duty is None:
         return
     role = _role(db, duty, is_here(db, ref))
-    for name in set(_zone_names(db, port)):
+    for name in names:
         yield name, role
 
 
@@ -120,7 +128,7 @@ def _zone(db: Engine, name: str) -> Iterator[Zone]:
     if len(roles) != 1 or number is None or number == SHARED or len(GIVEN(db, number)) > 1:
         return
     digest = blake2b(name.encode(errors="replace"), digest_size=ID_SIZE).digest()
-    yield Zone(digest, number, min(filter(None, LIMITS(db, name)), default=None), roles[0])
+    yield Zone(digest, name, number, min(filter(None, LIMITS(db, name)), default=None), roles[0])
 
 
 ZONES = each((_ROLES, _zone))

@@ -147,7 +147,8 @@ def answering_address(frame: bytes) -> IpAddress | None:
 class Probe:
     """The probing of one next hop.
 
-    It counts missed probes, not seconds, so a pause of this host's daemons does not make the next hop look dead.
+    It counts missed probes, not seconds, and waits for the switch to send them. So a pause of this host's daemons, or
+    a queue of other packets, does not make the next hop look dead.
     """
 
     def __init__(self, next_hop: NextHop, plugs: tuple[Plug, ...], mac: int) -> None:
@@ -157,6 +158,7 @@ class Probe:
         self.has_flows = False
         """Whether the switch has the flows for the answers. Nothing is sent until then."""
         self.sends_at = 0.0
+        self._asked_at = 0.0
         self._cards = 0
         self._misses = 0
         self._is_waiting = False
@@ -196,13 +198,19 @@ class Probe:
         self._neighbor = int.from_bytes(frame[6:12])
         return True
 
-    def tick(self, now: float) -> Iterator[PacketOut]:
-        """The probes that are due."""
+    def may_be_queued(self, sent_until: float) -> bool:
+        """Whether the switch has yet to confirm a repeated probe. A first one is not worth asking it."""
+        return self._is_waiting and self._misses > 0 and sent_until < self._asked_at
+
+    def tick(self, now: float, sent_until: float) -> Iterator[PacketOut]:
+        """The probes that are due. The switch has sent all that it had got by the time `sent_until`."""
         if now < self.sends_at:
             return
         self.sends_at = now + RETRY_S
         if not self.has_flows:
             self._is_waiting = False
+            return
+        if self.may_be_queued(sent_until):
             return
         if self._is_waiting:
             self._misses += 1
@@ -213,6 +221,7 @@ class Probe:
         if self._misses == FORGETS_AFTER:
             self._takes_link_local = None
         self._is_waiting = True
+        self._asked_at = now
         for frame in self._frames():
             for plug in self.plugs:
                 yield PacketOut(frame, (*plug.tagging, Output(plug.ofport)), CONTROLLER)

@@ -164,14 +164,17 @@ class Uplinks:
         self._carriers: dict[str, Carrier] = {}
         self._probes: dict[NextHop, Probe] = {}
 
-    def follow(self, now: float) -> list[PacketOut]:
-        """Read the carriers; returns the probes that are due."""
+    def follow(self, now: float, sent_until: float) -> list[PacketOut]:
+        """Read the carriers; returns the probes that are due. See `Probe.tick` for `sent_until`."""
         self._follow_carriers(now)
         self._follow_next_hops()
         packets: list[PacketOut] = []
         for probe in self._probes.values():
-            packets += probe.tick(now)
+            packets += probe.tick(now, sent_until)
         return packets
+
+    def awaits_switch(self, sent_until: float) -> bool:
+        return any(probe.may_be_queued(sent_until) for probe in self._probes.values())
 
     def _follow_carriers(self, now: float) -> None:
         gained, lost = self._db.take(NETWORKS)

@@ -12,6 +12,7 @@ from typing import NamedTuple, Protocol
 from pyovn.controller.binding.duties import DUTIES
 from pyovn.controller.binding.ha import SESSIONS, PeerState, is_heard, is_yielding, peer_state
 from pyovn.controller.binding.leader import checksum, name_of
+from pyovn.controller.copying.hurry import Move
 from pyovn.controller.copying.zones import copies_connections
 from pyovn.controller.facts import COPYING, GATEWAY, Copying, Handover, LastingOutage, Yielding, process, store
 from pyovn.controller.gateway.exchange import ANSWER_S, SILENCE_S, Exchange, partner_of
@@ -147,8 +148,8 @@ class Gateway:
             return list(self.exchange.tell(self._status, now, asks=True))
         return []
 
-    def follow(self, now: float, *, has_database: bool) -> list[PacketOut]:
-        """Bring the facts up to date; returns the frames to send."""
+    def follow(self, now: float, *, has_database: bool, sent_until: float) -> list[PacketOut]:
+        """Bring the facts up to date; returns the frames to send. The switch has sent those up to `sent_until`."""
         db = self._db
         self._database.note(now, holds=has_database)
         if not self._had_flows:
@@ -159,7 +160,7 @@ class Gateway:
             return []
 
         self._reach.follow(now)
-        packets = self.uplinks.follow(now)
+        packets = self.uplinks.follow(now, sent_until)
         health = self.uplinks.health(now)
         watched = {uplink: state for uplink, state in health.items() if self.uplinks.is_watched(uplink)}
         store(db, Own, OWN, self._describe(health, watched, now))
@@ -210,8 +211,12 @@ class Gateway:
         return self._is_drained or now < self.restarts_until
 
     @property
-    def is_about_to_move(self) -> bool:
-        return self._stage in (Stage.PREPARES, Stage.INTENDS, Stage.RETURNS) or self._handovers.is_returning
+    def next_move(self) -> Move | None:
+        if self._stage in (Stage.PREPARES, Stage.INTENDS):
+            return Move.YIELD
+        if self._stage is Stage.RETURNS or self._handovers.is_returning:
+            return Move.RETURN
+        return Move.FAILURE if own_state(self._db).is_doubtful else None
 
     # The steps
 

@@ -20,7 +20,7 @@ from pyovn.packet.connection_record import Change, Ends, Fields
 from tests.histories.seeds import seeds
 
 ZONE_ID = b"12345678"
-STANDBY = Zone(ZONE_ID, 7, None, Role(("active", "self"), source="active"))
+STANDBY = Zone(ZONE_ID, "r1_snat", 7, None, Role(("active", "self"), source="active"))
 FRAME_OF_26_3_12 = bytes.fromhex(
     "0a00000000010a000000000288b6 01 01 0000000000000005 0000000000000006 0000000000000002 0000000000000003 000a"
     "01 3132333435363738 00"
@@ -173,7 +173,7 @@ def active_sender(sent):
     originals = Originals()
     originals.lasting[7] = {connection_record.key_of(record(1)): record(1)}
     sender = Sender(originals, lambda peer, item: sent.append((peer, item.kind)))
-    sender.activate(Zone(ZONE_ID, 7, None, Role(("self", "member"), is_active=True)))
+    sender.activate(Zone(ZONE_ID, "r1_snat", 7, None, Role(("self", "member"), is_active=True)))
     return sender
 
 

@@ -9,6 +9,9 @@ NO_COPY = "ovn-copy-connections=false"
 VIP = "172.16.0.50"
 LASTING_S = 5
 """By this age, a connection has been copied."""
+STEP_S = 0.01
+TALKING = 6
+"""In `chatter`, a connection begins in each step, and talks for this many steps."""
 
 
 class Pair(NamedTuple):
@@ -29,7 +32,7 @@ class Traffic:
         site.nbctl(f"--wait=hv lb-add vip {VIP}:80 10.0.1.2:80,10.0.2.2:80 tcp -- lr-lb-add r1 vip")
 
     def _note(self, connection, _):
-        if not any(connection is known for known in self._accepted[-4:]):
+        if not any(connection is known for known in reversed(self._accepted)):
             self._accepted.append(connection)
 
     def run(self, seconds):
@@ -55,6 +58,18 @@ class Traffic:
         pairs += [self.connect("outside", VIP) for _ in range(2)]
         assert all(pairs)
         return pairs
+
+    def chatter(self, seconds):
+        """Keep opening connections to the VIP, on which both ends talk at once. Returns their clients."""
+        net = self.site.net
+        clients = []
+        for _ in range(round(seconds / STEP_S)):
+            clients.append(self._guests["outside"].open_tcp(ip_address(VIP), 80, source_port=next(self._ports)))
+            for socket in (*clients[-TALKING:], *self._accepted[-TALKING:]):
+                if not socket.over:
+                    socket.send(b"hello", net.now)
+            self.run(STEP_S)
+        return clients
 
     def survivors(self, pairs, seconds=2):
         """The connections on which the server's words reach a silent client."""

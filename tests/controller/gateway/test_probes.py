@@ -26,7 +26,7 @@ def exchange(probe, turns, answers):
     requests = []
     for _ in range(turns):
         now = probe.sends_at
-        for request in [packet.data for packet in probe.tick(now)]:
+        for request in [packet.data for packet in probe.tick(now, sent_until=now)]:
             requests.append(request)
             if answers(request):
                 header = request[22:28] + ITS_MAC + bytes.fromhex("0806 0001 0800 0604 0002")
@@ -49,6 +49,17 @@ def test_no_request_looks_like_an_ethernet_hosts_check_for_duplicates(answers):
         assert probe.health(probe.sends_at) is health
     assert not any(is_unaddressed(request) and request[14:16] == b"\0\x01" for request in requests)
     assert all(map(answers, requests[-20:])), "only the kind that works is sent, also while the next hop is silent"
+
+
+def test_probes_that_wait_in_a_busy_switch_are_not_missed():
+    probe = new_probe()
+    exchange(probe, 3, is_link_local)
+    busy_since = probe.sends_at
+    for _ in range(20):
+        list(probe.tick(probe.sends_at, sent_until=busy_since))
+    assert probe.health(probe.sends_at) is not Health.DOWN
+    exchange(probe, 5, lambda _: False)
+    assert probe.health(probe.sends_at) is Health.DOWN
 
 
 def test_next_hop_of_another_kind_is_found_after_a_long_silence():

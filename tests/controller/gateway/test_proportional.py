@@ -81,6 +81,6 @@ def test_no_turn_follows_a_drain_for_all_ports(monkeypatch):
     agent.db.on_run = lambda function, _: turns[-1].update([function.__name__])
     site.set(DRAIN, "gw1")
     site.net.wait(2)
-    elections = [turn["leads"] for turn in turns]
+    elections = [turn["is_here"] for turn in turns]
     assert sum(elections) >= routers
     assert max(elections) <= routers // 2
