@@ -15,7 +15,7 @@ from pyovn.diagnostics.engine.reach.origins import BitSource, Tabulated
 from pyovn.diagnostics.engine.reach.packets import entering
 from pyovn.diagnostics.engine.reach.space import PORT, PROTOCOL, SENDER, TARGET, holds
 from pyovn.diagnostics.engine.reach.traffic import BadTraffic, describe, parse_traffic
-from pyovn.diagnostics.engine.reach.values import bits_of, dimension_of, number_at
+from pyovn.diagnostics.engine.reach.values import OUTPORT, bits_of, dimension_of, number_at
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.logical.compile import parse_match
 from pyovn.logical.evaluate import evaluate
@@ -112,3 +112,14 @@ def test_flows_that_all_require_one_port_are_looked_up_by_their_addresses() -> N
     fields[slot.NW_DST] = 0x0A000007
     found = table.candidates(fields, [], network.port_number.names.__getitem__)
     assert {flow.match for flow in found} == {matches[7], matches[-1]}
+
+
+def test_flows_for_dhcp_replies_are_looked_up_by_their_port() -> None:
+    network = ReadNetwork(None, None)
+    server = "eth.src == 00:00:00:00:00:00 && ip4.src == 0.0.0.0 && udp && udp.src == 67"
+    matches = [f'outport == "vm{n}" && {server}' for n in range(100)]
+    table = LogicalTable([FlowIndex({match: sb.LogicalFlow(match, match=match, actions="next;") for match in matches})])
+    fields = entering(None, 0, 0, []).fields
+    fields[OUTPORT] = network.port_number("vm7")
+    found = table.candidates(fields, [], network.port_number.names.__getitem__)
+    assert [flow.match for flow in found] == [matches[7]]

@@ -133,6 +133,9 @@ def _keys_among(comparisons: list[_Comparison]) -> tuple[Key, ...]:
     first = comparisons[0]
     if first.field == "arp.tpa" and first.address:
         return (Key(first.field, _EXACT, first.address),)
+    # The flows for the DHCP replies to a switch's VMs all have the same source addresses.
+    if first.field == "outport" and any(each.field == "eth.src" for each in comparisons):
+        return (Key(first.field, _EXACT, first.port),)
     for field, port, address, _ in reversed(comparisons):
         if port or (address and field in _FIELDS and field != "xxreg0"):
             return (Key(field, _EXACT, port or address),)
