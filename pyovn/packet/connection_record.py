@@ -46,7 +46,7 @@ class Progress(IntEnum):
     ANSWERED = 1
     """It has had a reply, but is not assured yet."""
     LASTING = 2
-    """It is an established TCP connection, or a UDP stream."""
+    """It is a UDP stream, or an established TCP connection on which at least one end may still send."""
     CLOSED = 3
 
 

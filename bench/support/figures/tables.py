@@ -221,7 +221,7 @@ TABLES = {
         Grid("{column}|{row}", DAEMONS, {"share of a core, %": "500 BFD sessions (% of a core)"}),
     ),
     "failover": Table(
-        "python bench/failover.py --rounds 1",
+        "python bench/failover.py --rounds 2",
         ("1 200 1000", "1 2 3"),
         Grid(
             "{column}|{row}",
@@ -233,6 +233,7 @@ TABLES = {
                 "upstream: Standby's flows": "Upstream: the standby's flows",
             },
         ),
+        is_repeated=False,
     ),
     # Four minutes include the periodic tasks: the active gateway's scans, and the standby's renewal of its copies.
     "copies": Table(

@@ -30,7 +30,7 @@ _NAT_PORTS, _LOWEST_PORT, _HIGHEST_PORT = 3, 1, 2
 _TCP_INFO, _TCP_STATE, _TCP_SCALES, _TCP_FLAGS = 1, 1, (2, 3), (4, 5)
 
 _SEEN_REPLY, _ASSURED, _CONFIRMED = 2, 4, 8
-_SYN_SENT, _SYN_RECV, _ESTABLISHED, _SYN_SENT2 = 1, 2, 3, 9
+_SYN_SENT, _SYN_RECV, _ESTABLISHED, _FIN_WAIT, _CLOSE_WAIT, _SYN_SENT2 = 1, 2, 3, 4, 5, 9
 _ENTRIES, _MAX_ENTRIES = 1, 2
 _MAX_SCALE = 14
 _WINDOW_SCALE, _SACK, _LIBERAL, _IS_WAITING, _HAS_ACKNOWLEDGED = 0x01, 0x02, 0x08, 0x10, 0x20
@@ -276,7 +276,7 @@ def _progress(body: bytes, places: _Places) -> Progress | None:
     state = int.from_bytes(body[places.tcp_state]) if protocol == TCP else _ESTABLISHED
     if not status & _SEEN_REPLY or state in (_SYN_SENT, _SYN_SENT2):
         return Progress.UNANSWERED
-    if state == _ESTABLISHED and status & _ASSURED:
+    if state in (_ESTABLISHED, _FIN_WAIT, _CLOSE_WAIT) and status & _ASSURED:
         return Progress.LASTING
     return Progress.ANSWERED if state in (_SYN_RECV, _ESTABLISHED) else Progress.CLOSED
 

@@ -10,7 +10,7 @@ from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.datapath.ebpf.program.stages import Stage, is_open
 from pyovn.vswitch.datapath.ebpf.program.tcp import take_over
 
-LASTING_STAGES = (int(Stage.TCP_ESTABLISHED), int(Stage.UDP_MULTIPLE))
+LASTING_STAGES = tuple(map(int, (Stage.TCP_ESTABLISHED, Stage.TCP_FIN_WAIT, Stage.TCP_CLOSE_WAIT, Stage.UDP_MULTIPLE)))
 """The stages of the connections that are copied. These must also be assured."""
 
 

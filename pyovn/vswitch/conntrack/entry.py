@@ -81,8 +81,6 @@ _FINAL_STATUS = REPLIED | ASSURED
 _NOT_ACCEPTED = REJECTS | REOPENS
 """The outcomes of a segment that does not continue its connection."""
 
-_OPEN_STAGES = frozenset(int(stage) for stage in stages.Stage if stages.is_open(stage))
-
 _Conversation = as_dataclass(Conversation)
 _Side = as_dataclass(Side)
 _read_side = attrgetter(*(name for name, *_ in Side._fields_))
@@ -558,10 +556,10 @@ def advance_all(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], seg
 
 
 def note_change(tracker: Conntrack, connection: CtEntry, before: int, after: int) -> None:
-    """Queue an event for a connection that has had a reply, if it is open in one of the two stages."""
-    if tracker.changes_read_until and (before in _OPEN_STAGES or after in _OPEN_STAGES):
+    """Queue an event for a connection that has had a reply, if its copy may have to change."""
+    if tracker.changes_read_until and stages.concerns_copies(before, after):
         tracker.change_count += 1
-        tracker.changes.append((connection.original, after not in _OPEN_STAGES))
+        tracker.changes.append((connection.original, not stages.is_open(after)))
         if len(tracker.changes) > changes.LENGTH:
             tracker.changes.popleft()
 

@@ -75,6 +75,17 @@ def test_power_failure_spares_the_connections_that_are_a_second_old():
     assert traffic.survivors(pairs) == pairs
 
 
+def test_download_survives_a_power_failure_after_its_client_has_finished_sending():
+    site, traffic = start()
+    pairs = [traffic.connect("far", "172.16.0.1"), traffic.connect("outside", VIP)]
+    for pair in pairs:
+        pair.client.close(site.net.now)
+    traffic.run(LASTING_S)
+    site.net.stop("gw1")
+    traffic.run(2)
+    assert traffic.survivors(pairs) == pairs
+
+
 def test_udp_exchange_of_a_moment_ago_is_handed_over():
     site, _ = start()
     site.net.must("outside", "echo answer | nc -u -l 5000 >/dev/null &")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from pyovn.ebpf.language import Array, Atomic, Struct, coarse_ns, i64, separate
 from pyovn.vswitch.datapath.ebpf.program.key import Tuple
-from pyovn.vswitch.datapath.ebpf.program.stages import is_open
+from pyovn.vswitch.datapath.ebpf.program.stages import concerns_copies, is_open
 
 LENGTH = 1 << 15
 
@@ -29,9 +29,9 @@ STAMPS = Array("ct_stamps", Atomic, LENGTH)
 
 @separate
 def note(original: Tuple, before: int, after: int) -> None:
-    """Queue an event for a connection that has had a reply, if it is open in one of the two stages."""
+    """Queue an event for a connection that has had a reply, if its copy may have to change."""
     queue = QUEUE[0]
-    if queue.read_until and (is_open(before) or is_open(after)) and coarse_ns() < queue.read_until:
+    if queue.read_until and concerns_copies(before, after) and coarse_ns() < queue.read_until:
         position = queue.count.fetch_add(1)
         key = KEYS[position & LENGTH - 1]
         key.src = original.src

@@ -121,9 +121,22 @@ def next_datagram_stage(stage: int, is_reply: int, was_replied: int, is_old: int
     return stage
 
 
+def is_half_closed(stage: int) -> bool:
+    return stage in (Stage.TCP_FIN_WAIT, Stage.TCP_CLOSE_WAIT)
+
+
 def is_open(stage: int) -> bool:
-    """Whether a TCP or UDP connection that has had a reply can carry data in both directions."""
+    """Whether a TCP or UDP connection that has had a reply can carry data in any direction."""
+    if is_half_closed(stage):
+        return True
     return stage in (Stage.TCP_SYN_RECV, Stage.TCP_ESTABLISHED, Stage.UDP_SINGLE, Stage.UDP_MULTIPLE)
+
+
+def concerns_copies(before: int, after: int) -> bool:
+    """Whether a connection's change needs an event. A copy stays the same while only one end has closed."""
+    if before != after and is_half_closed(after):
+        return False
+    return is_open(before) or is_open(after)
 
 
 def is_lasting(stage: int) -> bool:
