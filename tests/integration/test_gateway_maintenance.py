@@ -29,7 +29,7 @@ THINKING_S = 0.2
 """A server answers after this time, so that most moves meet a young connection on which the client is silent."""
 BALANCED_THINKING_S = 0.02
 """A backend answers so soon that its connection has no copy yet."""
-VIP_PORT, BACKEND_PORT = 80, 8080
+VIP_PORT, BACKEND_PORT = 80, 7080
 _OF_MOVES = re.compile("yield|Claiming lport|Changing chassis|BFD state|opened log")
 
 
