@@ -61,7 +61,7 @@ not inline.
 """
 
 
-@dataclass(slots=True)
+@dataclass
 class Words:
     """The context for formatting datapath actions: the bridges, and whether ports are printed by name or by number."""
 
@@ -69,6 +69,7 @@ class Words:
     names: bool = False
     tunnels: tuple[BridgePort, ...] = ()
     """The tunnels whose outer packets are being printed."""
+    _meter_numbers: dict[MeterState, int] = field(default_factory=dict)
 
     def port(self, port: BridgePort) -> str:
         """The name or number of a port in the datapath."""
@@ -83,29 +84,31 @@ class Words:
 
     def meter(self, meter: MeterState) -> int:
         """The datapath's number of a meter: its position among the meters of all bridges."""
-        meters = (other for bridge in self.ofproto.bridges.values() for other in bridge.meters.values())
-        return next((number for number, other in enumerate(meters) if other is meter), 0)
+        if meter not in self._meter_numbers:
+            meters = [other for bridge in self.ofproto.bridges.values() for other in bridge.meters.values()]
+            self._meter_numbers = {other: number for number, other in enumerate(meters)}
+        return self._meter_numbers.get(meter, 0)
 
 
 def datapath_actions(actions: Sequence[DpAction], flow: PacketFields, words: Words) -> str:
     """The actions for a packet with these fields; `drop` for none."""
-    return _Writer(words, flow.copy(), flow.copy()).text(actions)
+    return _Writer(words, flow, flow).text(actions)
 
 
-@dataclass(slots=True)
 class _Writer:
     """Formats one action list, and follows the packet's fields through it."""
 
-    words: Words
-    base: PacketFields
-    """The packet's fields after the actions printed so far."""
-    flow: PacketFields
-    """The packet's fields including changes that have not been printed yet."""
-    written: dict[int, int] = field(default_factory=dict)
-    """The bits that actions have written, by slot."""
-    outer_type: int = ETH_VLAN
-    """The TPID of the last VLAN tag that was pushed."""
-    out: list[str] = field(default_factory=list)
+    def __init__(self, words: Words, base: PacketFields, flow: PacketFields) -> None:
+        self.words = words
+        self.base = base
+        """The packet's fields after the actions printed so far. The list is replaced, but never changed."""
+        self.flow = flow.copy()
+        """The packet's fields including changes that have not been printed yet."""
+        self.written: dict[int, int] = {}
+        """The bits that actions have written, by slot."""
+        self.outer_type = ETH_VLAN
+        """The TPID of the last VLAN tag that was pushed."""
+        self.out: list[str] = []
 
     def text(self, actions: Sequence[DpAction]) -> str:
         """Format a list of actions that no further action follows."""
@@ -146,7 +149,7 @@ class _Writer:
         """Format a `Clone`: inline if its changes can be undone afterwards, otherwise as `clone(…)`."""
         if any(map(_is_irreversible, op.actions)):
             self._commit()
-            writer = _Writer(self.words, self.base.copy(), self.flow.copy())
+            writer = _Writer(self.words, self.base, self.flow)
             self.out.append(f"clone({writer.text(op.actions)})")
             return
 
@@ -160,6 +163,8 @@ class _Writer:
         """Print the fields that have changed."""
         base = self.base
         flow = self.flow
+        if flow == base:
+            return
         masks = {at: mask for at, mask in self.written.items() if (base[at] ^ flow[at]) & mask}
         values = {at: flow[at] & mask for at, mask in masks.items()}
 

@@ -5,6 +5,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
@@ -314,29 +315,58 @@ def split_outside(text: str) -> Iterator[str]:
         yield word
 
 
+class _PartPrinter:
+    """Formats one value of a key, for one mask."""
+
+    def __init__(self, part: Part, mask: int, flags: Mapping[int, str] | None) -> None:
+        self.at = part.at
+        self._shift = part.shift
+        self._full = (1 << part.bits) - 1
+        self._mask = mask
+        self._flags = flags
+        self._write = part.form.write
+        self._label = f"{part.name}=" if part.name else ""
+        has_mask = mask != self._full and part.form is not FRAGMENT
+        self._mask_text = f"/{part.form.write_mask(mask)}" if has_mask else ""
+
+    def text(self, field: int) -> str:
+        value = field >> self._shift & self._full
+        if self._flags is not None:
+            return masked_flags(value, self._mask, self._flags, self._full)
+        text = self._write(value) + self._mask_text
+        return self._label + text if text else ""
+
+
+class KeyPrinter:
+    """Formats one key for all flows with the same masks: its matched values, or with `whole` all values."""
+
+    def __init__(self, name: str, masks: Mapping[int, int], *, whole: bool = False) -> None:
+        self._name = name
+        flags = None if whole and name == "ct_state" else _FLAGS.get(name)
+        self.parts: list[_PartPrinter] = []
+        for part in KEYS[name]:
+            mask = masks.get(part.at, 0) >> part.shift & (1 << part.bits) - 1
+            if mask or whole:
+                self.parts.append(_PartPrinter(part, mask, flags))
+
+    def text(self, values: PacketFields | Mapping[int, int]) -> str:
+        """Empty if nothing is matched."""
+        inside = ""
+        for part in self.parts:
+            text = part.text(values[part.at])
+            if text:
+                inside = f"{inside},{text}" if inside else text
+        return f"{self._name}({inside})" if inside else ""
+
+
 _SLOTS = {name: [part.at for part in parts] for name, parts in KEYS.items()}
 
 
-def format_key(name: str, values: Mapping[int, int], masks: Mapping[int, int], *, whole: bool = False) -> str:
-    """Format one key with its matched values, or with `whole` all values. Empty if nothing is matched."""
-    if not whole and masks.keys().isdisjoint(_SLOTS[name]):
+def format_key(name: str, values: Mapping[int, int], masks: Mapping[int, int]) -> str:
+    """Format one key with its matched values. Empty if nothing is matched."""
+    if masks.keys().isdisjoint(_SLOTS[name]):
         return ""
-    out = []
-    for part in KEYS[name]:
-        full = (1 << part.bits) - 1
-        mask = masks.get(part.at, 0) >> part.shift & full
-        if not mask and not whole:
-            continue
-        value = values.get(part.at, 0) >> part.shift & full
-        if name in _FLAGS and not (whole and name == "ct_state"):
-            out.append(masked_flags(value, mask, _FLAGS[name], full))
-            continue
-        text = part.form.write(value) + (
-            "" if mask == full or part.form is FRAGMENT else f"/{part.form.write_mask(mask)}"
-        )
-        if text:
-            out.append(f"{part.name}={text}" if part.name else text)
-    return f"{name}({','.join(out)})" if out else ""
+    return KeyPrinter(name, masks).text(defaultdict(int, values))
 
 
 _TRANSPORT = {TCP: ("tcp", "tcp_flags"), UDP: ("udp",), SCTP: ("sctp",), ICMP: ("icmp",), ICMPV6: ("icmpv6",)}

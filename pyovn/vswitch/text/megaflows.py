@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from functools import partial
 from hashlib import blake2b
 from uuid import UUID
 
+from pyovn.core.caches import clearable_cache
 from pyovn.openflow.text.value_text import hexadecimal
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_NONE, LABELS, TAGS, PacketFields, labels_of
 from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.model.bits import Terms
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.text.datapath_actions import Words, datapath_actions
-from pyovn.vswitch.text.flow_keys import format_key, label_text, option_text, payload_keys
+from pyovn.vswitch.text.flow_keys import KEYS, KeyPrinter, format_key, label_text, option_text, payload_keys
+
+NO_PORT = 0xFFFFFFFF
+RECENT_MASKS = 128
 
 
 def ufid(megaflow: Megaflow) -> UUID:
@@ -45,48 +49,78 @@ def actions_text(megaflow: Megaflow, words: Words) -> str:
     return datapath_actions(megaflow.actions, megaflow.key, words)
 
 
+class _MaskPrinter:
+    """Formats the keys of the megaflows with one mask. A switch has many megaflows, but few masks."""
+
+    def __init__(self, mask: Terms, whole: bool) -> None:
+        self.masks = dict(mask)
+        printers = {name: KeyPrinter(name, self.masks, whole=whole) for name in KEYS}
+        self._matched = {name: printer for name, printer in printers.items() if printer.parts}
+
+    def keys(self, names: tuple[str, ...], flow: PacketFields) -> list[str]:
+        """The texts of those of the keys that the mask matches."""
+        return [self._matched[name].text(flow) for name in names if name in self._matched]
+
+
+@clearable_cache(RECENT_MASKS)
+def _printer_of(mask: Terms, whole: bool) -> _MaskPrinter:
+    return _MaskPrinter(mask, whole)
+
+
 def match_text(megaflow: Megaflow, words: Words, *, whole: bool = False) -> str:
     """Format a megaflow's match from its first packet's values and its masks.
 
     With `whole`, include wildcarded fields too.
     """
     point = megaflow.point
+    origin = point.origin
     flow = megaflow.key
-    bridge = words.ofproto.bridges[point.state.bridge]
-    key = partial(format_key, values=dict(enumerate(flow)), masks=dict(megaflow.mask), whole=whole)
-    parts = [f"recirc_id({hexadecimal(point.recirc_id)})", key("dp_hash"), key("skb_priority")]
-    if point.origin is not None and point.origin.tunnel is not None:
-        parts.append(_tunnel(megaflow, bridge, whole=whole))
-    parts.append(f"in_port({words.port(point.origin) if point.origin else NO_PORT})")
-    parts += map(key, ("skb_mark", "ct_state", "ct_zone", "ct_mark", "ct_label"))
+    printer = _printer_of(megaflow.mask, whole)
+
+    parts = [f"recirc_id({hexadecimal(point.recirc_id)})"]
+    parts += printer.keys(("dp_hash", "skb_priority"), flow)
+    if origin is not None and origin.tunnel is not None:
+        parts.append(_tunnel(flow, printer.masks, words.ofproto.bridges[point.state.bridge], whole=whole))
+    parts.append(f"in_port({NO_PORT if origin is None else words.port(origin)})")
+    parts += printer.keys(("skb_mark", "ct_state", "ct_zone", "ct_mark", "ct_label"), flow)
     if flow[slot.CT_NW_PROTO]:
-        parts.append(key("ct_tuple4" if flow[slot.ETH_TYPE] == ETH_IPV4 else "ct_tuple6"))
+        parts += printer.keys(("ct_tuple4" if flow[slot.ETH_TYPE] == ETH_IPV4 else "ct_tuple6",), flow)
+
     # Always print `eth`, because Open vSwitch reads a key without it as a packet without an Ethernet header. Only its
     # dummy datapath omits `eth`, so do the same for dummy devices.
-    parts += [key("eth") or "eth()"] if words.ofproto.underlay is None else ["packet_type(ns=0,id=0)", key("eth")]
-    typed = key("eth_type") if flow[slot.ETH_TYPE] != ETH_NONE else "eth_type(0/0xffff)"
-    payload = _join([typed, _labels(flow, dict(megaflow.mask)), *map(key, payload_keys(flow))])
+    ethernet = printer.keys(("eth",), flow)
+    if words.ofproto.underlay is None:
+        parts += ethernet or ["eth()"]
+    else:
+        parts.append("packet_type(ns=0,id=0)")
+        parts += ethernet
+    parts += _tags_and_payload(flow, printer)
+    return ",".join(parts)
+
+
+def _tags_and_payload(flow: PacketFields, printer: _MaskPrinter) -> list[str]:
+    """The keys that follow the Ethernet addresses."""
+    keys = ["eth_type(0/0xffff)"] if flow[slot.ETH_TYPE] == ETH_NONE else printer.keys(("eth_type",), flow)
+    if labels := labels_of(flow):
+        keys.append(_labels(labels, printer.masks))
+    keys += printer.keys(payload_keys(flow), flow)
     for at in reversed(TAGS):
         if flow[at]:
-            payload = _join(["eth_type(0x8100)", _tag(flow[at], dict(megaflow.mask).get(at, 0)), f"encap({payload})"])
-    return _join([*parts, payload])
-
-
-NO_PORT = 0xFFFFFFFF
+            keys = ["eth_type(0x8100)", _tag(flow[at], printer.masks.get(at, 0)), f"encap({','.join(keys)})"]
+    return keys
 
 
 def _join(parts: Iterable[str]) -> str:
     return ",".join(filter(None, parts))
 
 
-def _tunnel(megaflow: Megaflow, bridge: Bridge, *, whole: bool) -> str:
+def _tunnel(flow: PacketFields, masks: Mapping[int, int], bridge: Bridge, *, whole: bool) -> str:
     """Format the tunnel match. It always includes the key and the addresses, because they select the tunnel port."""
-    flow = megaflow.key
-    masks = dict(megaflow.mask)
     shown = [slot.TUN_ID, slot.TUN_SRC, slot.TUN_DST, slot.TUN_IPV6_SRC, slot.TUN_IPV6_DST, slot.TUN_TOS]
     if whole:
         shown.append(slot.TUN_TTL)
-    ends = format_key("tunnel", dict(enumerate(flow)), {at: -1 for at in shown if flow[at] or at == slot.TUN_ID})
+    values = {at: flow[at] for at in shown if flow[at] or at == slot.TUN_ID}
+    ends = format_key("tunnel", values, dict.fromkeys(values, -1))
     options = "".join(
         option_text(mapping.option_class, mapping.option_type, flow[at].to_bytes(mapping.length, "big"), masks[at])
         for index, mapping in sorted(bridge.tlv.items())
@@ -108,10 +142,8 @@ def _tag(tci: int, mask: int) -> str:
     return f"vlan({inside})"
 
 
-def _labels(flow: PacketFields, masks: Mapping[int, int]) -> str:
-    entries = [(entry, masks.get(at, 0)) for at, entry in zip(LABELS, labels_of(flow))]
-    if not entries:
-        return ""
+def _labels(stack: list[int], masks: Mapping[int, int]) -> str:
+    entries = [(entry, masks.get(at, 0)) for at, entry in zip(LABELS, stack)]
     is_exact = all(mask == 0xFFFFFFFF for _, mask in entries)
     labels = [label_text(entry, None if is_exact else mask) for entry, mask in entries]
     return f"mpls({_join(labels)})"
