@@ -43,7 +43,7 @@ def clearable_cache[F: Callable[..., Any]](size: int) -> Callable[[F], F]:
 
 
 def text_cache[F: Callable[..., Any]](size: int) -> Callable[[F], F]:
-    """Like `clearable_cache`, for a function of one text that command-line tools use too.
+    """Like `clearable_cache`, for a function of one text or tuple that command-line tools use too.
 
     Importing `functools` would add a quarter to their run time. So this cache is a dictionary, which is emptied when it
     is full.

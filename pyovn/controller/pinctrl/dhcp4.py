@@ -6,10 +6,12 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterator, Mapping
-from typing import NamedTuple
 
 from pyovn.controller.pinctrl.frame import UDP, Ip, parse_ip
+from pyovn.core.caches import clearable_cache
+from pyovn.core.value import Value
 from pyovn.logical.actions.dhcp import encode_option
+from pyovn.openflow.messages.packets import RECENT_SENDERS
 from pyovn.packet.address import format_ipv4, format_mac
 from pyovn.packet.checksum import checksum
 
@@ -37,14 +39,14 @@ BROADCAST_FLAG = 0x80
 TAIL = bytes(4) + bytes((END,)) + bytes(4)
 
 
-class Offer(NamedTuple):
+class Offer(Value, frozen=True):
     """The offered address, and options as (code, value) in order."""
 
     address: bytes
     options: tuple[tuple[int, bytes], ...]
 
 
-class Message(NamedTuple):
+class Message(Value, frozen=True):
     """A client's message: the offset of its fixed part, its type, and the relevant options."""
 
     ip: Ip
@@ -53,6 +55,7 @@ class Message(NamedTuple):
     options: dict[int, bytes]
 
 
+@clearable_cache(RECENT_SENDERS)
 def parse_offer(payload: bytes) -> Offer | None:
     """Parse the offer in a flow's userdata; None if it is truncated."""
     if len(payload) < 4:
@@ -142,20 +145,13 @@ def _build(frame: bytes, message: Message, kind: int, offer: Offer) -> bytes:
     """Build the reply on the client's Ethernet and IP headers; the flow sets the server's addresses and ports."""
     ip = message.ip
     at = message.at
-    # A NAK has only the server's identifier, and the reply to a DHCPINFORM has no lease times or netmask (RFC 2131,
-    # table 3 and 4.3.5).
-    given = tuple(offer.options)
-    if kind == NAK:
-        given = tuple((code, value) for code, value in given if code == SERVER_ID)
-    elif message.kind == INFORM:
-        given = tuple((code, value) for code, value in given if code not in OF_A_LEASE)
-    by_code = dict(given)
+    next_server, options = _settings(offer.options, kind, message.kind == INFORM, IPXE in message.options)
     address = bytes(4) if kind == NAK or message.kind == INFORM else offer.address
     fixed = bytearray(frame[at : at + FIXED])
     fixed[0] = BOOT_REPLY
     fixed[16:20] = address
-    fixed[20:24] = by_code.get(NEXT_SERVER, bytes(4))[:4].ljust(4, b"\0")
-    body = bytes(fixed) + COOKIE + _encode(kind, message, given) + TAIL
+    fixed[20:24] = next_server
+    body = bytes(fixed) + COOKIE + options + TAIL
     udp = frame[ip.data : ip.data + 4] + (8 + len(body)).to_bytes(2, "big") + b"\0\0"
     head = bytearray(frame[ip.at : ip.data])
     head[2:4] = (len(head) + 8 + len(body)).to_bytes(2, "big")
@@ -165,9 +161,21 @@ def _build(frame: bytes, message: Message, kind: int, offer: Offer) -> bytes:
     return frame[: ip.at] + bytes(head) + udp + body
 
 
-def _encode(kind: int, message: Message, options: tuple[tuple[int, bytes], ...]) -> bytes:
+@clearable_cache(RECENT_SENDERS)
+def _settings(offered: tuple[tuple[int, bytes], ...], kind: int, is_inform: bool, is_ipxe: bool) -> tuple[bytes, bytes]:
+    """The next server's address and the encoded options of a reply. All ports of a subnet share them."""
+    # A NAK has only the server's identifier, and the reply to a DHCPINFORM has no lease times or netmask (RFC 2131,
+    # table 3 and 4.3.5).
+    given = dict(offered)
+    if kind == NAK:
+        given = {code: value for code, value in offered if code == SERVER_ID}
+    elif is_inform:
+        given = {code: value for code, value in offered if code not in OF_A_LEASE}
+
     encoded = [bytes((MESSAGE_TYPE, 1, kind))]
-    file = boot_file(dict(options), BOOTFILE, is_ipxe=IPXE in message.options)
+    file = boot_file(given, BOOTFILE, is_ipxe=is_ipxe)
     if file is not None:
         encoded.append(encode_option(BOOTFILE, file))
-    return b"".join((*encoded, *(encode_option(code, value) for code, value in options if code not in KEPT_APART)))
+    encoded += [encode_option(code, value) for code, value in given.items() if code not in KEPT_APART]
+    next_server = given.get(NEXT_SERVER, b"")[:4].ljust(4, b"\0")
+    return next_server, b"".join(encoded)

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from pyovn.controller.pinctrl.frame import UDP, Ip, parse_ip, with_udp_payload
 from pyovn.core.coverage import counter
+from pyovn.core.value import Value
 from pyovn.packet.address_list import parse_host
 from pyovn.query import Engine, index
 from pyovn.schemas import sb
@@ -60,7 +61,7 @@ RECORDS = index((sb.DNS, _records))
 """The records by datapath key and name in lower case."""
 
 
-class Question(NamedTuple):
+class Question(Value, frozen=True):
     """The only question of a query."""
 
     ip: Ip

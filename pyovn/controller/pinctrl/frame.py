@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
-
+from pyovn.core.value import Value
 from pyovn.packet.checksum import checksum, pseudo_header
 
 ETHERNET = 14
@@ -16,7 +15,7 @@ UDP = 17
 ICMPV6 = 58
 
 
-class Ip(NamedTuple):
+class Ip(Value, frozen=True):
     """The parts of an IP packet in a frame: its header is at `at`, its payload from `data` to `end`."""
 
     version: int

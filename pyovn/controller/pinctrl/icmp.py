@@ -15,6 +15,7 @@ from pyovn.controller.pinctrl.frame import (
     parse_ip,
     with_checksum,
 )
+from pyovn.core.value import replace
 from pyovn.openflow.action import Actions, Note
 from pyovn.packet.checksum import checksum, pseudo_header
 
@@ -37,7 +38,7 @@ def icmp_error(frame: bytes, *, port: bool = False, loopback: bool = False) -> b
     if ip is None or _is_error(frame, ip) or not may_be_answered(frame, ip):
         return None
     dst, src = (frame[6:12], frame[0:6]) if loopback else (frame[0:6], frame[6:12])
-    sender = ip._replace(src=ip.dst, dst=ip.src) if loopback else ip
+    sender = replace(ip, src=ip.dst, dst=ip.src) if loopback else ip
     if ip.version == 4:
         return ethernet(dst, src, IPV4, _error4(frame, sender, PORT4 if port else HOST))
     return ethernet(dst, src, IPV6, _error6(frame, sender, PORT6 if port else ADMINISTRATIVELY))

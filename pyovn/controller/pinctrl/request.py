@@ -8,13 +8,17 @@ from typing import NamedTuple
 
 from pyovn.controller.rule import put, resubmit
 from pyovn.controller.tables import FLAGS, LogicalFlag, OFTable
+from pyovn.core.caches import clearable_cache
+from pyovn.core.value import Value
 from pyovn.logical.actions.nested import NESTED_VERSION
 from pyovn.logical.actions.userdata import Opcode
 from pyovn.openflow.action import Action, Actions
 from pyovn.openflow.actions.codec import decode_actions
 from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.fields import BY_HEADER, FIELDS, Field
+from pyovn.openflow.match import Match
 from pyovn.openflow.message import PacketIn, PacketOut
+from pyovn.openflow.messages.packets import RECENT_SENDERS
 from pyovn.openflow.ports import CONTROLLER
 from pyovn.packet import slot
 from pyovn.packet.address import format_ipv4, format_mac
@@ -56,8 +60,13 @@ def nested_actions(request: Request) -> Actions | None:
     """The actions nested in the logical action, such as those in `arp { … }`, which apply to the new packet; None if
     they are invalid.
     """
+    return _decode_nested(request.payload)
+
+
+@clearable_cache(RECENT_SENDERS)
+def _decode_nested(payload: bytes) -> Actions | None:
     try:
-        return decode_actions(request.payload, NESTED_VERSION)
+        return decode_actions(payload, NESTED_VERSION)
     except OpenFlowError:
         return None
 
@@ -89,15 +98,21 @@ def send_as(request: Request, frame: bytes) -> PacketOut | None:
     actions = nested_actions(request)
     if actions is None:
         return None
+    return PacketOut(frame, _restoring(request.packet.metadata) + actions, CONTROLLER)
+
+
+@clearable_cache(RECENT_SENDERS)
+def _restoring(metadata: Match) -> Actions:
+    """The actions that give a new packet the datapath and the registers of a packet-in."""
     restore: list[Action] = []
     for field in (METADATA, *REGISTERS):
-        value, mask = request.packet.metadata.get(field)
-        if mask and value:
+        value, _ = metadata.get(field)
+        if value:
             restore.append(put(field.name, value))
-    return PacketOut(frame, (*restore, *actions), CONTROLLER)
+    return tuple(restore)
 
 
-class Answer(NamedTuple):
+class Answer(Value, frozen=True):
     """The field and bit in which the logical flow expects the result of an action such as `put_dhcp_opts`."""
 
     field: Field
@@ -121,22 +136,27 @@ def read_answer(payload: bytes) -> tuple[Answer, bytes] | None:
 
 def answered(packet: PacketIn, answer: Answer, yes: bool, frame: bytes, flags: int = 0) -> PacketIn:
     """The continuation of a paused packet, with the result bit and `flags` set, and `frame` as its data."""
-    value, _ = packet.metadata.get(answer.field)
-    value = value & ~(1 << answer.bit) | yes << answer.bit
-    metadata = packet.metadata.with_fields({answer.field: value})
-    if flags and yes:
-        metadata = metadata.with_fields({FLAGS: metadata.get(FIELDS[FLAGS])[0] | flags})
     return PacketIn(
         frame,
         packet.reason,
         packet.table,
         packet.cookie,
-        metadata,
+        _with_answer(packet.metadata, answer, yes, flags),
         len(frame),
         None,
         packet.userdata,
         packet.continuation,
     )
+
+
+@clearable_cache(RECENT_SENDERS)
+def _with_answer(metadata: Match, answer: Answer, yes: bool, flags: int) -> Match:
+    value, _ = metadata.get(answer.field)
+    value = value & ~(1 << answer.bit) | yes << answer.bit
+    metadata = metadata.with_fields({answer.field: value})
+    if flags and yes:
+        metadata = metadata.with_fields({FLAGS: metadata.get(FIELDS[FLAGS])[0] | flags})
+    return metadata
 
 
 def describe(request: Request) -> str:

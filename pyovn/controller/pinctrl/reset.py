@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from pyovn.controller.pinctrl.frame import IPV4, IPV6, TCP, UDP, Ip, ethernet, ipv4, ipv6, parse_ip, with_checksum
 from pyovn.controller.pinctrl.icmp import icmp_error, may_be_answered
+from pyovn.core.value import replace
 from pyovn.packet import sctp
 from pyovn.packet.checksum import pseudo_header
 
@@ -74,7 +75,7 @@ def sctp_abort(frame: bytes, *, loopback: bool = False) -> bytes | None:
 
 def _reply(frame: bytes, ip: Ip, protocol: int, payload: bytes, *, loopback: bool) -> bytes:
     """A packet that replies to the one in a frame; with `loopback`, its addresses are exchanged."""
-    sender = ip._replace(src=ip.dst, dst=ip.src) if loopback else ip
+    sender = replace(ip, src=ip.dst, dst=ip.src) if loopback else ip
     dst, src = (frame[6:12], frame[0:6]) if loopback else (frame[0:6], frame[6:12])
     if ip.version == 4:
         return ethernet(dst, src, IPV4, ipv4(sender.src, sender.dst, protocol, payload, ttl=TTL))

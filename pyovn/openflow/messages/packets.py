@@ -30,7 +30,9 @@ NO_COOKIE = ONES64
 PACKET_IN_FORMS = ("OFPT_PACKET_IN", "NXT_PACKET_IN", "NXT_PACKET_IN2")
 """The names of the wire forms, indexed by `PacketInFormat`."""
 RECENT_SENDERS = 64
-"""The number of packet-ins whose metadata is cached. All that one port sends to a service have the same."""
+"""The number of messages whose metadata and actions are cached. All packets between one port and one service have
+the same.
+"""
 
 
 class PacketInReason(IntEnum):
@@ -174,6 +176,21 @@ def _decode_metadata(data: bytes) -> Match:
     return decode_fields(data, loose=True)
 
 
+@text_cache(RECENT_SENDERS)
+def _encode_metadata(given: tuple[Match, int]) -> bytes:
+    return encode_fields(*given)
+
+
+@text_cache(RECENT_SENDERS)
+def _decode_actions(given: tuple[bytes, int]) -> Actions:
+    return decode_actions(*given)
+
+
+@text_cache(RECENT_SENDERS)
+def _encode_actions(given: tuple[Actions, int]) -> bytes:
+    return encode_actions(*given)
+
+
 _PROPERTIES = PropertyList(
     {
         0: raw("data"),
@@ -182,7 +199,7 @@ _PROPERTIES = PropertyList(
         3: "table:B",
         4: "4x cookie:Q",
         5: "reason:B",
-        6: CodedPart("metadata", lambda data, _: _decode_metadata(bytes(data)), encode_fields),
+        6: CodedPart("metadata", lambda data, _: _decode_metadata(data), lambda *given: _encode_metadata(given)),
         7: raw("userdata"),
         8: CodedPart("continuation", lambda data, _: data[4:], lambda data, _: bytes(4) + data),
     },
@@ -216,7 +233,7 @@ declare(
     WireForm("NXT_RESUME", "1.0+", 28, nested("packet", WireLayout(PacketIn, *_IN2))),
 )
 _OUT = (
-    CodedPart("actions", decode_actions, encode_actions, "actions_len"),
+    CodedPart("actions", lambda *given: _decode_actions(given), lambda *given: _encode_actions(given), "actions_len"),
     raw("data"),
     Derived(_read_out, _write_out),
 )
