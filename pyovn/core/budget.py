@@ -40,7 +40,10 @@ class Budget:
         """Run steps for one share. Returns whether they have ended."""
         clock = self.clock
         end = self.deadline()
-        return all(clock() < end for _ in steps)
+        for _ in steps:  # noqa: SIM110  (A generator expression would make each step slower.)
+            if clock() >= end:
+                return False
+        return True
 
     def some[T](self, items: Iterable[T]) -> Iterator[T]:
         """Yield items until the caller has spent one share on them."""

@@ -187,7 +187,10 @@ class Switch:
         if not self.ofproto.awaits_flows:
             self._run_protocols(now)
         if agents.serve(self.agent, now):
-            self._news = self.has_output = True
+            self.has_output = True
+        if self.agent.has_news:
+            self.agent.has_news = False
+            self._news = True
         revalidator.advance(self.ofproto)
         self.userspace.tick(now)
         if self.ofproto.packet_ins:

@@ -202,7 +202,7 @@ def _apply_member(call: Call, transaction: Transaction, xid: int, message: Messa
     try:
         yield from _apply(call, transaction, message)
     except OpenFlowError as refused:
-        call._replace(xid=xid).reply(of.Error.of(refused.fault))
+        call.with_xid(xid).reply(of.Error.of(refused.fault))
         raise OpenFlowError(Fault.OFPBFC_MSG_FAILED, "a message of the bundle failed") from refused
 
 

@@ -33,4 +33,6 @@ def lasted(duration_s: float) -> tuple[int, int]:
 
 def asked_ports(bridge: Bridge, asked: int = ports.NONE) -> list[BridgePort]:
     """The port with number `asked`, or all ports for NONE, sorted by number."""
-    return [bridge.ports[number] for number in sorted(bridge.ports) if asked in (ports.NONE, number)]
+    if asked == ports.NONE:
+        return [bridge.ports[number] for number in sorted(bridge.ports)]
+    return [bridge.ports[asked]] if asked in bridge.ports else []

@@ -31,7 +31,7 @@ from pyovn.vswitch.sessions import (
     tables,
 )
 from pyovn.vswitch.sessions.notices import flows_changed, follow_listeners, release_packet_ins
-from pyovn.vswitch.sessions.session import Agent, Call, Handlers, LongRequest, Session
+from pyovn.vswitch.sessions.session import PACKET_REQUESTS, Agent, Call, Handlers, LongRequest, Session
 
 log = logging.getLogger("connmgr")
 
@@ -51,6 +51,8 @@ STATISTICS_REQUESTS = frozenset(
         of.MeterStatsRequest,
     )
 )
+NOT_REPORTED = frozenset((*PACKET_REQUESTS, of.BarrierRequest, of.FlowMod, of.GroupMod, of.BundleAdd, AdditionRun))
+"""The frequent requests that change nothing that the database shows."""
 
 HANDLERS: Handlers = {
     **settings.HANDLERS,
@@ -109,6 +111,7 @@ def _serve_session(agent: Agent, session: Session, now: float) -> bool:
     if session.channel.epoch != session.epoch:
         # The channel has a new connection.
         settings.begin(session)
+        agent.has_news = True
         is_busy = True
 
     while agent.may_release(session):
@@ -226,13 +229,15 @@ def _handle(call: Call, message: Message) -> Steps:
             call.reply(result)
         elif result is not None:
             yield from result
-    except OpenFlowError as error:
-        log.debug("%s: refused %s (%s)", call.bridge.name, kind.__name__, error)
-        call.reply(of.Error.of(error.fault))
+    except OpenFlowError as refused:
+        log.debug("%s: refused %s (%s)", call.bridge.name, kind.__name__, refused)
+        call.reply(of.Error.of(refused.fault))
     except Exception as error:
         log_skipped(f"a {kind.__name__} for {call.bridge.name}", error)
         call.reply(of.Error.of(Fault.OFPBRC_EPERM))
 
+    if kind not in NOT_REPORTED:
+        call.agent.has_news = True
     # The session's next barrier waits for the revalidation of this version.
     if changes.version != old_version:
         call.session.changed = changes.version

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Hashable
-from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -35,6 +34,7 @@ TABLE_REQUESTS = frozenset(
     (of.FlowMod, of.GroupMod, of.MeterMod, of.BundleControl, of.BundleAdd, AdditionRun, Committed, of.BarrierRequest)
 )
 """The requests that do not depend on megaflows, so that they need not wait for the revalidation of earlier ones."""
+PACKET_REQUESTS = frozenset((of.PacketOut, of.Resume))
 
 
 class Withheld(NamedTuple):
@@ -45,7 +45,7 @@ class Withheld(NamedTuple):
     reply: Message
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class OpenBundle:
     """The messages of a bundle that is not committed yet."""
 
@@ -58,7 +58,7 @@ class OpenBundle:
     has_packets: bool = False
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class Session:
     """The session of a controller, or of a management client (`service`)."""
 
@@ -121,8 +121,10 @@ class Session:
 
     def notify(self, message: Message, xid: int = 0) -> None:
         """Send an asynchronous message, if the session's version can express it."""
-        with suppress(OpenFlowError):
+        try:
             self.channel.send(message, xid)
+        except OpenFlowError:
+            return
 
 
 class LongRequest(NamedTuple):
@@ -133,7 +135,7 @@ class LongRequest(NamedTuple):
     steps: Steps
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class Agent:
     """The OpenFlow endpoint of ovs-vswitchd: the sessions of all bridges, and the long request in progress."""
 
@@ -147,6 +149,8 @@ class Agent:
     """The long request in progress. Until it ends, other requests wait, but packets are still processed."""
     ended: list[Session] = field(default_factory=list)
     """Closed sessions that still have unprocessed messages. These are processed before all other requests."""
+    has_news: bool = False
+    """Whether a session may have changed something that the database shows, such as its role. The switch resets it."""
 
     def start(self, steps: Steps) -> None:
         """Begin the switch's own work on the tables.
@@ -176,7 +180,7 @@ class Agent:
     @property
     def is_behind(self) -> bool:
         """Whether messages are waiting to be processed."""
-        return bool(self.request or self.ended) or any(map(self._has_work, self.sessions))
+        return bool(self.request or self.ended) or any(self._has_work(session) for session in self.sessions)
 
     def _has_work(self, session: Session) -> bool:
         if session.is_ready or session.resumed or self.may_release(session):
@@ -201,26 +205,27 @@ class Agent:
         if self.request is not None and self.request.session is session:
             return None
         is_free = self.request is None and (not self.ended or self.ended[0] is session)
-        return session.waiting if is_free or isinstance(session.waiting[0][1], of.PacketOut | of.Resume) else None
+        return session.waiting if is_free or type(session.waiting[0][1]) in PACKET_REQUESTS else None
 
 
-class Call(NamedTuple):
+class Call:
     """A request with its bridge, session and transaction id."""
 
-    agent: Agent
-    session: Session
-    bridge: Bridge
-    xid: int
-    epoch: int
+    def __init__(self, agent: Agent, session: Session, bridge: Bridge, xid: int, epoch: int) -> None:
+        self.agent = agent
+        self.ofproto = agent.ofproto
+        self.session = session
+        self.bridge = bridge
+        self.xid = xid
+        self.epoch = epoch
+
+    def with_xid(self, xid: int) -> Call:
+        return Call(self.agent, self.session, self.bridge, xid, self.epoch)
 
     @property
     def now(self) -> float:
         """The time of the current event loop iteration."""
         return self.agent.now
-
-    @property
-    def ofproto(self) -> Ofproto:
-        return self.agent.ofproto
 
     @property
     def is_awaited(self) -> bool:

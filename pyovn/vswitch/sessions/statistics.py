@@ -28,6 +28,8 @@ METERS_READ = counter("dpif_meter_get")
 
 AT_ONCE = 100
 """The number of flows per reply message, chosen so that a message stays below 64 KiB."""
+FLOWS_A_STEP = 32
+"""The number of flows that are selected between two pauses."""
 
 NOT_COUNTED = (1 << 64) - 1
 
@@ -36,7 +38,12 @@ def _selected(bridge: Bridge, message: of.FlowStatsRequest | of.AggregateRequest
     rules = select(bridge, message.match, message.table, cookie=(message.cookie, message.cookie_mask))
     if (message.out_port, message.out_group) == (ports.NONE, ANY_GROUP):
         return rules
-    return (rule if rule and leads_to(rule.actions, message.out_port, message.out_group) else None for rule in rules)
+    return _leading_to(rules, message.out_port, message.out_group)
+
+
+def _leading_to(rules: Iterator[Rule | None], out_port: int, out_group: int) -> Iterator[Rule | None]:
+    for rule in rules:
+        yield rule if rule and leads_to(rule.actions, out_port, out_group) else None
 
 
 class RestOfDump(Message, frozen=True):
@@ -55,10 +62,11 @@ def _flows(call: Call, message: of.FlowStatsRequest) -> Steps:
 def sort_rules(selected: Iterator[Rule | None], rules: deque[Rule]) -> Steps:
     """Append the selected flows to `rules`, by table and then by descending priority."""
     by_table_and_priority: defaultdict[tuple[int, int], list[Rule]] = defaultdict(list)
-    for rule in selected:
+    for count, rule in enumerate(selected, 1):
         if rule is not None:
             by_table_and_priority[rule.table, -rule.priority].append(rule)
-        yield
+        if rule is None or count % FLOWS_A_STEP == 0:
+            yield
     for key in sorted(by_table_and_priority):
         rules += by_table_and_priority.pop(key)
         yield
@@ -95,12 +103,13 @@ def flow_stats(rule: Rule, now: float) -> of.FlowStats:
 
 def _aggregate(call: Call, message: of.AggregateRequest) -> Steps:
     packets = length = flows = 0
-    for rule in _selected(call.bridge, message):
+    for count, rule in enumerate(_selected(call.bridge, message), 1):
         if rule is not None:
             packets = packets + rule.packets
             length = length + rule.bytes
             flows = flows + 1
-        yield
+        if rule is None or count % FLOWS_A_STEP == 0:
+            yield
     call.reply(of.AggregateReply(packets, length, flows, message.is_plain))
 
 
@@ -196,7 +205,9 @@ def _ipfix_flow(call: Call, message: object) -> Message:
 
 
 def _group_numbers(bridge: Bridge, asked: int) -> list[int]:
-    return [number for number in sorted(bridge.groups) if asked in (ALL_GROUPS, number, 0xFFFFFFFF)]
+    if asked in (ALL_GROUPS, ANY_GROUP):
+        return sorted(bridge.groups)
+    return [asked] if asked in bridge.groups else []
 
 
 def _group_desc(call: Call, message: of.GroupDescRequest) -> Message:
@@ -237,7 +248,9 @@ def _group_features(call: Call, message: of.GroupFeaturesRequest) -> Message:
 
 
 def _meter_numbers(bridge: Bridge, asked: int) -> list[int]:
-    return [number for number in sorted(bridge.meters) if asked in (ALL_METERS, number)]
+    if asked == ALL_METERS:
+        return sorted(bridge.meters)
+    return [asked] if asked in bridge.meters else []
 
 
 def _meter_config(call: Call, message: of.MeterConfigRequest) -> Message:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Final
 
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import PacketIn
@@ -20,7 +20,7 @@ _CONTINUATION = bytes.fromhex("8100 0010 00000000")
 recirculation id follows.
 """
 
-_METADATA_SLOTS = (
+_METADATA_SLOTS: Final[tuple[int, ...]] = (
     slot.IN_PORT,
     slot.METADATA,
     slot.PKT_MARK,
@@ -32,23 +32,26 @@ _METADATA_SLOTS = (
 )
 
 
-class Punt(NamedTuple):
+class Punt:
     """A packet for the controllers of a bridge."""
 
-    action: Controller
-    frame: bytes
-    metadata: Match
+    def __init__(self, action: Controller, frame: bytes, metadata: Match) -> None:
+        self.action = action
+        self.frame = frame
+        self.metadata = metadata
 
 
 def metadata_of(action: Controller, packet_flow: PacketFields) -> Match:
     """The metadata of a packet-in for a packet that has these fields in the datapath."""
     flow = packet_flow.copy()
     thaw(flow, action.state)
-    slots = [*_METADATA_SLOTS, *(slot.TUN_METADATA0 + index for index in action.bridge.tlv)]
+    slots = [at for at in _METADATA_SLOTS if flow[at]]
+    slots += [slot.TUN_METADATA0 + index for index in action.bridge.tlv]
     if flow[slot.CT_STATE]:
         # The Ethernet type is a prerequisite of the conntrack fields.
         slots.append(slot.ETH_TYPE)
-    return Match(tuple(sorted((at, flow[at], WIDTHS[at]) for at in slots if flow[at])))
+    slots.sort()
+    return Match(tuple([(at, flow[at], WIDTHS[at]) for at in slots if flow[at]]))
 
 
 def packet_in(punt: Punt, reason: int) -> PacketIn:
