@@ -11,8 +11,9 @@ from __future__ import annotations
 
 from struct import Struct, error
 
-from pyovn.core.value import Value, replace
+from pyovn.core.value import replace
 from pyovn.openflow.error import NICIRA, ONF, Fault, OpenFlowError
+from pyovn.openflow.message_values import Message, Printing
 from pyovn.openflow.versions import OF10, OF15, version_range
 from pyovn.openflow.wire.layout import WireLayout
 
@@ -21,8 +22,12 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection
     from typing import Any
 
-    from pyovn.openflow.ports import Names
     from pyovn.openflow.wire.layout import Conversion, WirePart
+
+__all__ = [
+    "FAMILIES", "FORMS", "HEAD", "MAX_SIZE", "PYOVN", "Message", "Printing", "WireForm", "declare", "decode", "encode",
+    "encode_parts", "find_form", "multipart_request_type",
+]  # fmt: skip
 
 HEAD = Struct(">BBHI")
 MAX_SIZE = 0xFFFF
@@ -46,25 +51,6 @@ FAMILIES = (
 declares it.
 """
 _not_imported = list(FAMILIES)
-
-
-class Message(Value, frozen=True):
-    """A message between controller and switch, the same value in every version."""
-
-
-class Printing(Value, frozen=True):
-    """Options for printing a message.
-
-    `log` is called with the module, level and text of each warning. `version`, `form` and `data` describe how the
-    message was encoded.
-    """
-
-    verbosity: int = 1
-    names: Names = None
-    log: Callable[[str, str, str], object] | None = None
-    version: int = OF15
-    form: str = ""
-    data: bytes = b""
 
 
 class WireForm:
@@ -98,8 +84,13 @@ class WireForm:
         self.conversions = conversions
         self.vendor = _VENDORS[name[:2]]
         self.direction = name.partition(" ")[2]
-        self.encode = quick or self.write
+        self.quick = quick
         self.quick_read = quick_read
+
+    def encode(self, message: Message, version: int, xid: int) -> bytes:
+        if self.quick is None:
+            return self.write(message, version, xid)
+        return self.quick(message, version, xid)
 
     def write(self, message: Message, version: int, xid: int) -> bytes:
         """Encode a message with its headers."""
@@ -135,8 +126,8 @@ class WireForm:
 
 FORMS: dict[type, tuple[WireForm, ...]] = {}
 _by_header: dict[tuple[str, int, int], list[WireForm]] = {}
-_encoders: dict[tuple[type, int], Callable[[Any, int, int], bytes]] = {}
-"""A cache of encoders by class and version, for messages whose wire form does not depend on their contents."""
+_by_version: dict[tuple[type, int], list[WireForm]] = {}
+"""A cache of the forms that a class has in a version."""
 _quick_readers: dict[tuple[int, int], Callable[[bytes], Message | None]] = {}
 """The `quick_read` of each form that has one, by version and message type."""
 
@@ -160,9 +151,8 @@ def encode(message: Message, version: int, xid: int, prefer: Collection[str] = (
 
     OpenFlowError if the version cannot express it.
     """
-    encoder = _encoders.get((type(message), version))
     try:
-        return (encoder or _choose(message, version, prefer).encode)(message, version, xid)
+        return _choose(message, version, prefer).encode(message, version, xid)
     except (error, OverflowError) as problem:
         raise OpenFlowError(
             Fault.OFPBRC_BAD_LEN, f"{type(message).__name__} does not fit into a message: {problem}"
@@ -170,13 +160,21 @@ def encode(message: Message, version: int, xid: int, prefer: Collection[str] = (
 
 
 def _choose(message: Message, version: int, prefer: Collection[str]) -> WireForm:
-    forms = [form for form in FORMS[type(message)] if min(version, OF15) in form.versions]
+    forms = _by_version.get((type(message), version)) or _forms_in(type(message), version)
+    if len(forms) == 1 or forms[0].quick is not None:
+        return forms[0]
+    for form in forms:
+        if form.name in prefer:
+            return form
+    return next(form for form in forms if form.when is None or form.when(message))
+
+
+def _forms_in(kind: type, version: int) -> list[WireForm]:
+    forms = [form for form in FORMS[kind] if min(version, OF15) in form.versions]
     if not forms:
-        raise OpenFlowError(Fault.OFPBRC_BAD_TYPE, f"OpenFlow 1.{version - 1} has no {FORMS[type(message)][-1].name}")
-    if len(forms) == 1 or forms[0].encode != forms[0].write:
-        _encoders[type(message), version] = forms[0].encode
-    preferred = [form for form in forms if form.name in prefer]
-    return preferred[0] if preferred else next(form for form in forms if not form.when or form.when(message))
+        raise OpenFlowError(Fault.OFPBRC_BAD_TYPE, f"OpenFlow 1.{version - 1} has no {FORMS[kind][-1].name}")
+    _by_version[kind, version] = forms
+    return forms
 
 
 def encode_parts(message: Message, version: int, xid: int, prefer: Collection[str] = ()) -> list[bytes]:
@@ -194,7 +192,7 @@ def encode_parts(message: Message, version: int, xid: int, prefer: Collection[st
             if not is_multipart or problem.fault is not Fault.OFPBRC_BAD_LEN:
                 raise
 
-    parts = _Parts(message, lambda part: encode(part, version, xid, prefer))
+    parts = _Parts(message, version, xid, prefer)
     for first in range(0, len(entries), ENTRIES_AT_ONCE):
         parts.add(entries[first : first + ENTRIES_AT_ONCE])
     return parts.finish()
@@ -203,15 +201,18 @@ def encode_parts(message: Message, version: int, xid: int, prefer: Collection[st
 class _Parts:
     """Fills the parts of a multipart message with its entries."""
 
-    def __init__(self, message: Message, encode_part: Callable[[Message], bytes]) -> None:
+    def __init__(self, message: Message, version: int, xid: int, prefer: Collection[str]) -> None:
         self._message = message
-        self._encode_part = encode_part
+        self._version = version
+        self._xid = xid
+        self._prefer = prefer
         self._head = self._encode((), more=True)
         self._parts = [bytearray(self._head)]
 
     def _encode(self, entries: tuple[Any, ...], **flags: bool) -> bytes:
         name = self._message.__struct_fields__[0]
-        return self._encode_part(replace(self._message, **{name: entries}, **flags))
+        part = replace(self._message, **{name: entries}, **flags)
+        return encode(part, self._version, self._xid, self._prefer)
 
     def add(self, entries: tuple[Any, ...]) -> None:
         try:

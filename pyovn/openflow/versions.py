@@ -2,7 +2,17 @@
 
 from __future__ import annotations
 
-VERSIONS = OF10, OF11, OF12, OF13, OF14, OF15 = 1, 2, 3, 4, 5, 6
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Final
+
+OF10: Final = 1
+OF11: Final = 2
+OF12: Final = 3
+OF13: Final = 4
+OF14: Final = 5
+OF15: Final = 6
+VERSIONS = (OF10, OF11, OF12, OF13, OF14, OF15)
 VERSION_NAMES = {version: f"OpenFlow1{version - 1}" for version in VERSIONS}
 """The version names that the option -O and a bridge's `protocols` column use."""
 

@@ -6,6 +6,7 @@ Only changed fields are written. Checksums are updated incrementally, so a wrong
 
 from __future__ import annotations
 
+from pyovn.core.compiler_hints import mypyc_attr
 from pyovn.packet import offload as offloads
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6, ETH_MPLS, ETH_MPLS_MULTICAST, ETH_VLAN, Layers, PacketFields, dissect
@@ -28,6 +29,8 @@ def new_label(flow: PacketFields) -> int:
     return label << 12 | (flow[slot.NW_TOS] >> 2 & 7) << 9 | BOTTOM | (flow[slot.NW_TTL] or DEFAULT_TTL)
 
 
+# Without this, compiled code would run the constructor in `copy`.
+@mypyc_attr(serializable=True)
 class Packet:
     """A packet in an OpenFlow pipeline.
 

@@ -29,6 +29,7 @@ _METER_KIND = 6
 
 INSTRUCTION_ORDER: dict[type, int] = {Meter: 0, ClearActions: 2, WriteActions: 3, WriteMetadata: 4, GotoTable: 5}
 """Each instruction's position in the order of execution. Apply-Actions has position 1."""
+_POSITIONS = 6
 
 
 _MAX_KEPT = 1 << 14
@@ -135,7 +136,7 @@ def _decode(data: bytes, version: int) -> Actions:
             f"OpenFlow message instructions length {len(data)} is not a multiple of 8",
             "ofp_actions",
         )
-    parts: dict[int, Actions] = {}
+    parts: list[Actions | None] = [None] * _POSITIONS
     at = 0
     while at < len(data):
         kind, size = _HEAD.unpack_from(data, at)
@@ -144,11 +145,15 @@ def _decode(data: bytes, version: int) -> Actions:
                 Fault.OFPBIC_BAD_LEN, f"bad instruction length {size}, with {len(data) - at} bytes left"
             )
         position, actions = _decode_one(data[at : at + size], kind, version)
-        if position in parts:
+        if parts[position] is not None:
             raise OpenFlowError(Fault.OFPBIC_DUP_INST, "an instruction type appears more than once")
         parts[position] = actions
         at += size
-    return tuple(action for position in sorted(parts) for action in parts[position])
+    found: Actions = ()
+    for part in parts:
+        if part:
+            found += part
+    return found
 
 
 _SIZES = {_GOTO_TABLE: 8, _WRITE_METADATA: 24, _CLEAR: 8, _METER_KIND: 8}

@@ -200,8 +200,9 @@ class _SelectionMethod(WirePart):
     Each hashed field is encoded as a match entry whose value is the field's mask.
     """
 
-    name = "selection_method"
-    _head = FixedPart("4x selection_method:16s selection_param:Q", {})
+    def __init__(self) -> None:
+        self.name = "selection_method"
+        self._head = FixedPart("4x selection_method:16s selection_param:Q", {})
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         if not data.startswith((_NETRONOME_SELECTION, _FORMER_SELECTION)):

@@ -74,7 +74,8 @@ class PortStatsReply(Message, frozen=True):
 
 
 class _IntelCounters(WirePart):
-    name = "custom"
+    def __init__(self) -> None:
+        self.name = "custom"
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         if data.startswith(_RFC2819):

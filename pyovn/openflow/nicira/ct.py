@@ -12,10 +12,6 @@ from pyovn.openflow.text.value_text import parse_ipv4, parse_ipv6
 from pyovn.openflow.wire.subfield import header_of_32_bits, pack_range, subfield_of
 from pyovn.packet.address import format_ipv4, format_ipv6
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
 CT = 35
 NAT = 36
 CT_CLEAR = 43
@@ -26,6 +22,7 @@ _DST = 2
 _PERSISTENT = 4
 _HASH = 8
 _RANDOM = 16
+_KINDS = {"": 0, "src": _SRC, "dst": _DST}
 _PRESENT = ((1, 4), (2, 4), (4, 16), (8, 16), (16, 2), (32, 2))
 """The presence bit and size in bytes of each optional NAT field, in wire order: first and last IPv4 address, IPv6
 address and port.
@@ -71,29 +68,24 @@ def _decode_ct_clear(data: bytes, version: int) -> Action:
 
 @encodes(Nat)
 def _encode_nat(action: Nat, version: int) -> bytes:
-    flags = {"": 0, "src": _SRC, "dst": _DST}[action.kind]
+    flags = _KINDS[action.kind]
     flags |= (
         (_PERSISTENT if action.persistent else 0) | (_HASH if action.hash else 0) | (_RANDOM if action.random else 0)
     )
     present = 0
     body = b""
-    for bit, payload in _range(action):
-        present |= bit
-        body += payload
-    return nicira(NAT, _NAT.pack(flags, present) + body)
-
-
-def _range(action: Nat) -> Iterator[tuple[int, bytes]]:
-    """Yield (presence bit, bytes) for each address and port of the NAT range."""
     for place, address in enumerate((action.address, action.last_address)):
         if ":" in address:
-            yield 4 << place, parse_ipv6(address).to_bytes(16, "big")
+            present |= 4 << place
+            body += parse_ipv6(address).to_bytes(16)
         elif address:
-            yield 1 << place, parse_ipv4(address).to_bytes(4, "big")
-    if action.address:
-        for place, port in enumerate((action.port, action.last_port)):
-            if port:
-                yield 16 << place, port.to_bytes(2, "big")
+            present |= 1 << place
+            body += parse_ipv4(address).to_bytes(4)
+    for place, port in enumerate((action.port, action.last_port)):
+        if port and action.address:
+            present |= 16 << place
+            body += port.to_bytes(2)
+    return nicira(NAT, _NAT.pack(flags, present) + body)
 
 
 def _format_nat_address(ipv4: int | None, ipv6: int | None) -> str:

@@ -64,17 +64,26 @@ def with_number(kind: type, word: str, parse: Callable[[str], int] = parse_numbe
     syntax(kind, show, **{word: lambda text, names: kind(parse(text))})
 
 
-class Keyword(Value, frozen=True):
+class Keyword:
     """An action argument `word=value` that sets `attribute`.
 
     Without `parse`, it is a bare flag that sets `bit` in the attribute.
     """
 
-    word: str
-    attribute: str
-    parse: Callable[[str, Names], object] | None = None
-    show: Callable[[Any, Names], str] | None = None
-    bit: int = True
+    def __init__(
+        self,
+        word: str,
+        attribute: str,
+        parse: Callable[[str, Names], object] | None = None,
+        show: Callable[[Any, Names], str] | None = None,
+        bit: Any = True,
+    ) -> None:
+        self.word = word
+        self.attribute = attribute
+        self.parse = parse
+        self.show = show
+        self.bit = bit
+        """An integer, or True for an attribute that is a Boolean."""
 
 
 def numeric(word: str, bits: int, attribute: str = "") -> Keyword:
@@ -107,7 +116,8 @@ class Keywords:
         """Build the action from (keyword, value) pairs. Omitted arguments keep their defaults."""
         values: dict[str, Any] = {}
         for word, text in given:
-            require(word in self.by_word, self._error.format(word))
+            if word not in self.by_word:
+                raise ValueError(self._error.format(word))
             keyword = self.by_word[word]
             values[keyword.attribute] = (
                 keyword.parse(text, names) if keyword.parse else values.get(keyword.attribute, False) | keyword.bit
@@ -132,7 +142,8 @@ def parse_actions(text: str, names: Names = None) -> Actions:
     for piece in text.split("(")[1:]:
         require(depth < MAX_NESTED, "Action nested too deeply")
         depth += 1 - piece.count(")")
-    require(not depth, f"{text}: unbalanced parentheses")
+    if depth:
+        raise ValueError(f"{text}: unbalanced parentheses")
     if text.strip(", \t\r\n").lower() == "drop":
         return ()
     actions = []

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from pyovn.openflow.action import Actions
+    from pyovn.openflow.fields import Field
     from pyovn.openflow.ports import Names
 
     Terms = tuple[tuple[int, int, int], ...]
@@ -66,9 +67,15 @@ _ACTIONS_SINCE: dict[type, int] = {PushVlan: OF11, ClearActions: OF11, WriteActi
 
 def match_formats(match: Match) -> int:
     """The formats that can express a match."""
+    return _formats_of(match.terms)
+
+
+def _formats_of(terms: Terms) -> int:
     formats = ANY_FORMAT
-    is_ipv6 = match.at(slot.ETH_TYPE) == ETH_IPV6
-    for at, value, mask in match.terms:
+    is_ipv6 = any(at == slot.ETH_TYPE and value == ETH_IPV6 for at, value, _ in terms)
+    for at, value, mask in terms:
+        if not mask:
+            continue
         if at in (slot.SKB_PRIORITY, slot.TUN_TOS, slot.TUN_TTL):
             return 0
         if (is_ipv6 and at >= slot.NW_SRC) or (
@@ -80,6 +87,15 @@ def match_formats(match: Match) -> int:
                 _EXTENSIBLE | FORMAT11 if at in _MASKED11 or (at == slot.MPLS_LSE and not mask & 0x1FF) else _EXTENSIBLE
             )
     return formats
+
+
+def _setting_formats(field: Field) -> int:
+    """The formats that can express `set_field` for a field."""
+    formats = match_formats(Match.of({field: field.full}))
+    return formats | FORMAT11 if field.name == "nw_ecn" else formats
+
+
+_SETTING_FORMATS = Memo(_setting_formats)
 
 
 def action_formats(actions: Actions, *, instructions: bool = True) -> int:
@@ -94,9 +110,7 @@ def action_formats(actions: Actions, *, instructions: bool = True) -> int:
                 OF15 if type(action) is Meter and (at or not instructions) else _ACTIONS_SINCE[type(action)]
             )
         if type(action) is SetField and not action.load:
-            formats &= match_formats(Match.of({action.field: action.field.full})) | (
-                FORMAT11 if action.field.name == "nw_ecn" else 0
-            )
+            formats &= _SETTING_FORMATS[action.field]
         elif type(action) is WriteMetadata:
             formats &= ~PLAIN
         elif isinstance(action, Clone | WriteActions):
@@ -109,8 +123,8 @@ def parse_checked_actions(text: str, names: Names, *, instructions: bool = False
     try:
         actions = parse_actions(text, names)
         check_structure(actions, instructions=instructions)
-    except OpenFlowError as problem:
-        raise PlacedError(ValueError(problem.fact), offset) from None
+    except OpenFlowError as refused:
+        raise PlacedError(ValueError(refused.fact), offset) from None
     except ValueError as problem:
         raise PlacedError(problem, offset + getattr(problem, "offset", 0)) from None
     return actions
@@ -153,8 +167,10 @@ class _FlowReader:
             self.settings["flags"] = self.settings.get("flags", 0) | 1 << FLOW_FLAGS.index(key)
             self.formats &= formats_since(_FLAGS_SINCE[FLOW_FLAGS.index(key)])
             return
-        require(value, f"field {key} missing value")
-        require(is_known, f"unknown keyword {key}")
+        if not value:
+            raise ValueError(f"field {key} missing value")
+        if not is_known:
+            raise ValueError(f"unknown keyword {key}")
         if key == "table":
             self.settings[key] = parse_table(value, self.names)
             self.formats &= ANY_FORMAT if self.settings[key] == ALL_TABLES else WITH_TABLES
@@ -189,16 +205,20 @@ def _read_word(command: FlowCommand, word: str) -> tuple[Terms, dict[str, Any], 
     reader = _FlowReader(command, UNKNOWN_NAMES)
     reader.take(*split_pair(word))
     terms = tuple([(at, value, mask) for at, (value, mask) in reader.slots.items()])
-    return terms, reader.settings, reader.formats & match_formats(from_slots(reader.slots))
+    return terms, reader.settings, reader.formats & _formats_of(terms)
 
 
-_WORDS = Memo(lambda command: Memo(lambda word: _read_word(command, word)))
+def _words_of(command: FlowCommand) -> Memo:
+    return Memo(lambda word: _read_word(command, word))
+
+
+_WORDS = Memo(_words_of)
 
 
 def _read_head_quickly(head: str, command: FlowCommand) -> tuple[Match, dict[str, Any], int] | None:
     """Like `_read_head`, but joins the cached meanings of the words.
 
-    None if a word is invalid, has a name, or affects another word.
+    None if a word is invalid, has a name, matches no bits, or affects another word.
     """
     if "(" in head or '"' in head or not head.isprintable():
         return None
@@ -216,22 +236,18 @@ def _read_head_quickly(head: str, command: FlowCommand) -> tuple[Match, dict[str
         if own_settings:
             if "flags" in own_settings and "flags" in settings:
                 return None
-            settings |= own_settings
+            settings.update(own_settings)
     terms.sort()
-    kept = []
     previous = -1
     is_ipv6 = False
-    for term in terms:
-        at, value, mask = term
-        if at == previous:
+    for at, value, mask in terms:
+        if at == previous or not mask:
             return None
         previous = at
-        if mask:
-            kept.append(term)
-            is_ipv6 |= value == ETH_IPV6 and at == slot.ETH_TYPE
-    if is_ipv6 and kept[-1][0] >= slot.NW_SRC:
+        is_ipv6 |= at == slot.ETH_TYPE and value == ETH_IPV6
+    if is_ipv6 and previous >= slot.NW_SRC:
         formats &= _EXTENSIBLE
-    return Match(tuple(kept)), settings, formats
+    return Match(tuple(terms)), settings, formats
 
 
 def _read_head(head: str, command: FlowCommand, names: Names) -> tuple[Match, dict[str, Any], int]:
@@ -280,8 +296,8 @@ def parse_flow(text: str, command: FlowCommand = FlowCommand.ADD, names: Names =
         )
         if not formats & usable:
             raise OpenFlowError(Fault.OFPBAC_MATCH_INCONSISTENT, "no flow format can express this flow")
-    except PlacedError as problem:
-        raise PlacedError(problem, offset + problem.offset) from None
+    except PlacedError as placed:
+        raise PlacedError(placed, offset + placed.offset) from None
     except OpenFlowError as problem:
         raise PlacedError(
             ValueError(f"actions are invalid with specified match ({problem.fault.name})"), offset

@@ -63,7 +63,7 @@ _PRINTERS: dict[str, ValuePrinter] = {
     "ip_dscp": lambda value, mask, full: str(value << 2),
     **dict.fromkeys(
         ("nw_proto", "arp_op", "nw_ttl", "nw_ecn", "tun_ttl", "mpls_label", "mpls_tc", "mpls_ttl"),
-        lambda value, *_: str(value),
+        lambda value, mask, full: str(value),
     ),
 }
 """The printers for fields whose format in a match differs from their format in an action."""
@@ -209,7 +209,8 @@ def add_condition(slots: dict[int, tuple[int, int]], key: str, text: str, names:
         # As in OpenFlow 1.0, dl_vlan=0xffff matches packets without a VLAN tag.
         slots[slot.VLAN_TCI] = (0, 0xFFFF)
     elif text != "*":
-        require(text, f"field {key} missing value")
+        if not text:
+            raise ValueError(f"field {key} missing value")
         field = FIELDS[key]
         value, mask = parse_value(field, text, names)
         if field.slot in slots or field.parts > 1:

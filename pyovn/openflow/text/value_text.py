@@ -108,7 +108,7 @@ VALUE_PRINTERS: dict[Format, Callable[[int, int, int], str]] = {
 
 def parse_mac(text: str) -> int:
     """Parse a MAC address such as `00:11:22:33:44:55`. Raises ValueError if it is invalid."""
-    return _valid(address.parse_mac(text), f"{text}: invalid Ethernet address")
+    return _valid(address.parse_mac(text), text, "Ethernet")
 
 
 def parse_ipv4(text: str) -> int:
@@ -116,17 +116,17 @@ def parse_ipv4(text: str) -> int:
     if (number := address.parse_ipv4(text)) is not None:
         return number
     unpadded = ".".join(part.lstrip("0") or "0" if 1 < len(part) <= 3 else part for part in text.split("."))
-    return _valid(address.parse_ipv4(unpadded), f"{text}: invalid IP address")
+    return _valid(address.parse_ipv4(unpadded), text, "IP")
 
 
 def parse_ipv6(text: str) -> int:
     """Parse an IPv6 address. Raises ValueError if it is invalid."""
-    return _valid(address.parse_ipv6(text), f"{text}: invalid IPv6 address")
+    return _valid(address.parse_ipv6(text), text, "IPv6")
 
 
-def _valid(number: int | None, otherwise: str) -> int:
+def _valid(number: int | None, text: str, kind: str) -> int:
     if number is None:
-        raise ValueError(otherwise)
+        raise ValueError(f"{text}: invalid {kind} address")
     return number
 
 
@@ -136,9 +136,9 @@ def _parse_address(text: str, bits: int, address: Callable[[str], int]) -> tuple
     if slash and (bits == 48 or not mask.isdecimal()):
         return address(value), address(mask)
     length = int(mask) if slash else bits
-    require(
-        length <= bits, f"{text}: IPv{4 if bits == 32 else 6} network prefix bits not between 0 and {bits}, inclusive"
-    )
+    if length > bits:
+        version = 4 if bits == 32 else 6
+        raise ValueError(f"{text}: IPv{version} network prefix bits not between 0 and {bits}, inclusive")
     return address(value), (1 << bits) - (1 << bits - length)
 
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from struct import Struct, error
 
+from pyovn.core.compiler_hints import mypyc_attr
 from pyovn.openflow import ports
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.wire.properties import encode_property, read_properties
@@ -45,13 +46,14 @@ def optional(absent: int) -> Conversion:
     return lambda number: None if number == absent else number, lambda value: absent if value is None else value
 
 
-def one_of(kind: Callable[[int], int], fault: Fault, offset: int = 0) -> Conversion:
+def one_of(kind: Callable[[int], Any], fault: Fault, offset: int = 0) -> Conversion:
     """The conversion between a wire value and the enumeration `kind`, whose members equal the wire value plus `offset`.
 
     An unknown wire value raises `OpenFlowError` with `fault`.
     """
 
-    def read(number: int) -> int:
+    def read(number: int) -> Any:
+        # With the result type `int`, compiled code would return a plain integer.
         try:
             return kind(number + offset)
         except ValueError as problem:
@@ -93,10 +95,14 @@ def _member(code: str) -> tuple[str, Conversion | None]:
     return f"{inner.size}s", (inner.unpack, lambda values: inner.pack(*values))
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class WirePart:
-    """One part of a wire structure, which reads and writes some members. `name` is the name of its first member."""
+    """One part of a wire structure, which reads and writes some members."""
 
     name = ""
+    """The name of its first member. Set it in the constructor: compiled code does not see a subclass's class
+    attribute.
+    """
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         """Decode the part that begins at offset `at` into `members`. Returns the offset of its end."""
@@ -112,22 +118,25 @@ class FixedPart(WirePart):
 
     def __init__(self, text: str, conversions: Mapping[str, Conversion]) -> None:
         codes = ">"
-        self._names = []
-        self._conversions = []
+        self._names: list[str] = []
+        self._conversions: list[tuple[str, Callable[[Any], Any], Callable[[Any], Any]]] = []
         for word in text.split():
             name, _, code = word.rpartition(":")
             if name:
                 code, conversion = _member(code)
                 self._names.append(name)
                 if conversion := conversions.get(name, conversion):
-                    self._conversions.append((name, *conversion))
+                    self._conversions.append((name, conversion[0], conversion[1]))
             codes += code
-        self._struct = Struct(codes)
-        self.size = self._struct.size
+        packer = Struct(codes)
+        self._pack = packer.pack
+        self._unpack = packer.unpack_from
+        self.size = packer.size
         self.name = self._names[0] if self._names else ""
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
-        members.update(zip(self._names, self._struct.unpack_from(data, at)))
+        for name, value in zip(self._names, self._unpack(data, at)):
+            members[name] = value
         for name, convert, _ in self._conversions:
             members[name] = convert(members[name])
         return at + self.size
@@ -136,7 +145,7 @@ class FixedPart(WirePart):
         for name, _, convert in self._conversions:
             members[name] = convert(members[name])
         members["length"] += self.size
-        return self._struct.pack(*map(members.__getitem__, self._names))
+        return self._pack(*[members[name] for name in self._names])
 
 
 class CodedPart(WirePart):
@@ -158,7 +167,7 @@ class CodedPart(WirePart):
         self._decode = decode
         self._encode = encode
         self._size = size
-        self._unit = 8 if padded else 1
+        self._is_padded = padded
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         if isinstance(self._size, int):
@@ -167,7 +176,9 @@ class CodedPart(WirePart):
             size = members[self._size]
         else:
             size = len(data) - at
-        end = at + size + -size % self._unit
+        end = at + size
+        if self._is_padded:
+            end += -size % 8
         if end > len(data):
             raise OpenFlowError(
                 Fault.OFPBRC_BAD_LEN, f"{self.name} is truncated: length {size}, with {len(data) - at} bytes left"
@@ -179,7 +190,7 @@ class CodedPart(WirePart):
         data = self._encode(members[self.name], version)
         if isinstance(self._size, str):
             members[self._size] = len(data)
-        return data + bytes(-len(data) % self._unit)
+        return data + bytes(-len(data) % 8) if self._is_padded else data
 
 
 class _Rest(WirePart):
@@ -227,12 +238,12 @@ class Derived(WirePart):
         self._write = write
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
-        if self._read:
+        if self._read is not None:
             self._read(members, version)
         return at
 
     def write(self, members: Members, version: int) -> bytes:
-        if self._write:
+        if self._write is not None:
             self._write(members, version)
         return b""
 
@@ -254,7 +265,7 @@ class PropertyList(WirePart):
         self, parts: Mapping[int, str | WirePart], absent: Mapping[str, object] | None = None, strict: str = ""
     ) -> None:
         self._parts = {kind: FixedPart(part, {}) if isinstance(part, str) else part for kind, part in parts.items()}
-        self._absent = absent or {}
+        self._absent = dict(absent or {})
         self._sizes = {kind: part.size for kind, part in self._parts.items() if isinstance(part, FixedPart)}
         self._writers = [(kind, part, self._absent.get(part.name, ...)) for kind, part in self._parts.items()]
         self._strict = strict
@@ -267,7 +278,7 @@ class PropertyList(WirePart):
                 raise OpenFlowError(
                     Fault.OFPBPC_BAD_LEN, f"property {kind} has {len(payload)} bytes instead of {self._sizes[kind]}"
                 )
-            if part:
+            if part is not None:
                 part.read(payload, 0, version, members)
             elif self._strict:
                 raise OpenFlowError(Fault.OFPBPC_BAD_TYPE, f"unknown {self._strict} property type {kind}", "ofp_prop")
@@ -283,11 +294,13 @@ class PropertyList(WirePart):
         )
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class WireLayout:
     """The wire structure of a class. It is compiled on first use, because a command-line tool needs few layouts."""
 
-    def __init__(self, kind: type[Value], /, *parts: str | WirePart, **conversions: Conversion) -> None:
-        self.kind = kind
+    def __init__(self, value_class: type[Value], *parts: str | WirePart, **conversions: Conversion) -> None:
+        self.kind = value_class
+        self._fields: tuple[str, ...] = value_class.__struct_fields__
         self._declared = parts
         self._conversions = conversions
         self._parts: list[WirePart] = []
@@ -313,11 +326,11 @@ class WireLayout:
                     )
                 data = data[start:end]
                 at = at - start
-        return self.kind(**{name: members[name] for name in self.kind.__struct_fields__ if name in members}), end or at
+        return self.kind(**{name: members[name] for name in self._fields if name in members}), end or at
 
     def write(self, value: Value, version: int, **members: Any) -> bytes:
         """Encode `value`. `members` supplies values that are not its attributes, such as `xid`."""
-        for name in value.__struct_fields__:
+        for name in self._fields:
             members[name] = getattr(value, name)
         data = b""
         for part in reversed(self._parts or self._analysed()):

@@ -10,7 +10,6 @@ from __future__ import annotations
 from struct import Struct
 
 from pyovn.core.caches import clearable_dict
-from pyovn.core.value import Value
 from pyovn.openflow import ports
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.fields import BY_HEADER, FIELDS, Field, Header, Need
@@ -28,10 +27,7 @@ _HEAD = Struct(">HH")
 _WORD = Struct(">I")
 _OXM_MATCH = 1
 _PORTS = (slot.IN_PORT, slot.ACTSET_OUTPUT)
-_DECIDING = {slot.ETH_TYPE: 0xFFFF, slot.NW_PROTO: 0xFF, slot.VLAN_TCI: slot.VLAN_PRESENT}
-"""The slots whose values affect a match's layout, each with a mask of the relevant bits."""
 _MAX_PLANS = 4096
-_WHOLE_OPTION = (1 << 992) - 1
 _ORDER = (
     " packet_type dp_hash recirc_id conj_id in_port actset_output eth_src eth_dst eth_type vlan_tci mpls_tc mpls_bos "
     "mpls_ttl mpls_label ip_src ip_dst ipv6_src ipv6_dst ip_frag ip_dscp nw_ecn nw_ttl ipv6_label nw_proto ports "
@@ -42,19 +38,27 @@ _ORDER = (
 """The order of entries, which is Open vSwitch's: prerequisites come before the fields that need them."""
 
 
-class _Plan(Value, frozen=True):
+class _Move:
+    """How to move the bits `bits` of a term's value into the encoded entries: shift them right, and then left."""
+
+    def __init__(self, term: int, right: int, bits: int, left: int, *, is_wide_port: bool) -> None:
+        self.term = term
+        self.right = right
+        self.bits = bits
+        self.left = left
+        self.is_wide_port = is_wide_port
+        """Whether the value is a port that is encoded in 32 bits, so that reserved numbers must be translated."""
+
+
+class _Plan:
     """The layout of matches with the same fields and masks."""
 
-    constant: int
-    """The encoded entries as one big integer, with headers and masks filled in and all values zero."""
-    moves: tuple[tuple[int, int, int, int], ...]
-    """How to move each value into `constant`: (index of the term, right shift, mask, left shift)."""
-    size: int
-    """The size of the encoded entries in bytes."""
-    ports: tuple[tuple[int, int], ...]
-    """(Index of the term, left shift) for each port that is encoded in 32 bits, because reserved port numbers must then
-    be translated.
-    """
+    def __init__(self, constant: int, moves: list[_Move], size: int) -> None:
+        self.constant = constant
+        """The encoded entries as one big integer, with headers and masks filled in and all values zero."""
+        self.moves = moves
+        self.size = size
+        """The size of the encoded entries in bytes."""
 
 
 _METADATA = FIELDS["metadata"]
@@ -71,68 +75,63 @@ _before_metadata: dict[bytes, tuple[Term, ...]] = clearable_dict()
 """A cache for decoding matches that end with `metadata`: the terms of the other entries, keyed by their bytes."""
 _satisfied: set[tuple[object, ...]] = set()
 """A cache of successful prerequisite checks."""
-_plans: dict[tuple[object, ...], _Plan] = {}
-_deciding: dict[tuple[object, ...], tuple[tuple[int, int], ...]] = {}
+_plans: dict[tuple[int, ...], _Plan] = {}
 
 
 def encode_fields(match: Match, version: int = OF15, *, oxm: bool = True) -> bytes:
     """Encode a match's entries, without header and padding. NXM headers are preferred, unless `oxm` is set."""
-    if not match.terms:
-        return b""
-    slots, values, masks = zip(*match.terms)
-    if not oxm:
-        version = OF10
-    shape = (slots, masks, version)
-    deciding = _deciding.get(shape)
-    if deciding is None:
-        deciding = _deciding[shape] = _deciding_bits(match)
-    key = (shape, *[values[n] & bits for n, bits in deciding])
+    plan = _plan_for(match, version if oxm else OF10)
+    return _filled(plan, match.terms).to_bytes(plan.size)
+
+
+def _filled(plan: _Plan, terms: tuple[Term, ...]) -> int:
+    number = plan.constant
+    for move in plan.moves:
+        value = terms[move.term][1]
+        if move.is_wide_port:
+            value = ports.to_wide(value)
+        number |= (value >> move.right & move.bits) << move.left
+    return number
+
+
+def _plan_for(match: Match, version: int) -> _Plan:
+    shape = [version]
+    for at, value, mask in match.terms:
+        shape.append(at)
+        shape.append(mask)
+        if at == slot.ETH_TYPE or at == slot.NW_PROTO:
+            # The protocol decides which fields the later slots are.
+            shape.append(value)
+        elif at == slot.VLAN_TCI:
+            shape.append(value & slot.VLAN_PRESENT)
+        elif at >= slot.TUN_METADATA0:
+            # The length of an unmasked tunnel option depends on its value.
+            shape.append(value.bit_length())
+    key = tuple(shape)
     plan = _plans.get(key)
     if plan is None:
-        plan = _remember(key, match, version)
-    number = plan.constant
-    for term, right, bits, left in plan.moves:
-        number |= (values[term] >> right & bits) << left
-    if plan.ports:
-        number += sum(0xFFFF0000 << left for term, left in plan.ports if values[term] >= ports.MAX)
-    return number.to_bytes(plan.size, "big")
-
-
-def _deciding_bits(match: Match) -> tuple[tuple[int, int], ...]:
-    """(Index, mask of the relevant bits) for each term whose value affects the layout.
-
-    That includes unmasked tunnel options, because their encoded length depends on the value.
-    """
-    return tuple(
-        (n, _DECIDING.get(at, mask))
-        for n, (at, _, mask) in enumerate(match.terms)
-        if at in _DECIDING or mask == _WHOLE_OPTION
-    )
-
-
-def _remember(key: tuple[object, ...], match: Match, version: int) -> _Plan:
-    if len(_plans) >= _MAX_PLANS:
-        _plans.clear()
-        _deciding.clear()
-    plan = _plans[key] = _plan(match, version)
+        if len(_plans) >= _MAX_PLANS:
+            _plans.clear()
+        plan = _plans[key] = _plan(match, version)
     return plan
 
 
-class _Entry(Value, frozen=True):
+class _Entry:
     """One NXM or OXM entry to encode: its header, the index of its term in `Match.terms`, its bit position within that
     term, and its masks.
     """
 
-    header: Header
-    term: int
-    shift: int
-    full: int
-    mask: int
+    def __init__(self, header: Header, term: int, shift: int, full: int, mask: int) -> None:
+        self.header = header
+        self.term = term
+        self.shift = shift
+        self.full = full
+        self.mask = mask
 
 
 def _plan(match: Match, version: int) -> _Plan:
     constant = 0
-    moves = []
+    ends: list[tuple[_Entry, int]] = []
     size = 0
     for entry in _entries(match, version):
         header = entry.header
@@ -152,10 +151,13 @@ def _plan(match: Match, version: int) -> _Plan:
         piece += b"" if whole else entry.mask.to_bytes(width, "big")
         constant = constant << 8 * len(piece) | int.from_bytes(piece, "big")
         size += len(piece)
-        moves.append((entry.term, entry.shift, entry.mask, size - (0 if whole else width)))
-    placed = tuple((term, right, bits, 8 * (size - end)) for term, right, bits, end in moves)
-    wide = tuple((term, left) for term, _, _, left in placed if match.terms[term][0] in _PORTS[version < OF12 :])
-    return _Plan(constant, placed, size, wide)
+        ends.append((entry, size - (0 if whole else width)))
+    wide = _PORTS[version < OF12 :]
+    moves = [
+        _Move(entry.term, entry.shift, entry.mask, 8 * (size - end), is_wide_port=match.terms[entry.term][0] in wide)
+        for entry, end in ends
+    ]
+    return _Plan(constant, moves, size)
 
 
 def _option_header(header: Header, size: int, masked: bool) -> bytes:
@@ -250,7 +252,7 @@ def decode_match(data: bytes, at: int = 0, *, loose: bool = False) -> tuple[Matc
     if size < 4 or end > len(data):
         raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"bad match length {size}, with {len(data) - at} bytes left")
     entries = data[at + 4 : at + size]
-    if entries[-12:-8] == _METADATA_HEADER and (others := _terms_before_metadata(bytes(entries[:-12]))) is not None:
+    if entries[-12:-8] == _METADATA_HEADER and (others := _terms_before_metadata(entries[:-12])) is not None:
         return Match(((slot.METADATA, int.from_bytes(entries[-8:]), _METADATA.full), *others)), end
     return decode_fields(entries, loose=loose), end
 
@@ -278,9 +280,12 @@ def decode_fields(data: bytes, *, loose: bool = False) -> Match:
     """Decode match entries. With `loose`, unknown or duplicate fields and missing prerequisites are not errors."""
     terms: list[Term] = []
     needs: list[str] = []
-    at, data, size = 0, bytes(data), len(data)
-    while at < size and not (loose and data[at:] == bytes(4)):
-        raw = data[at : (at := at + 4 + data[at + 3] if at + 3 < size else size)]
+    at = 0
+    size = len(data)
+    while at < size and not (loose and at + 4 == size and not any(data[at:])):
+        end = at + 4 + data[at + 3] if at + 3 < size else size
+        raw = data[at:end]
+        at = end
         name, own = _read.get(raw) or _read_terms(raw)
         terms += own
         if name:
@@ -288,10 +293,19 @@ def decode_fields(data: bytes, *, loose: bool = False) -> Match:
         elif name is None and not loose:
             raise OpenFlowError(Fault.OFPBMC_BAD_FIELD, "unknown field")
     terms.sort()
-    match = Match(tuple(terms)) if len({term[0] for term in terms}) == len(terms) else _merged(terms, loose)
+    match = _merged(terms, loose) if _repeats_slot(terms) else Match(tuple(terms))
     if needs and not loose:
         _check_prerequisites(match, needs)
     return match
+
+
+def _repeats_slot(terms: list[Term]) -> bool:
+    previous = -1
+    for at, _, _ in terms:
+        if at == previous:
+            return True
+        previous = at
+    return False
 
 
 def _read_terms(raw: bytes) -> tuple[str | None, tuple[Term, ...]]:
@@ -351,17 +365,18 @@ def read_entries(data: bytes, *, loose: bool = False) -> Iterator[tuple[Field, i
         at = entry.end
 
 
-class ReadEntry(Value, frozen=True):
+class ReadEntry:
     """A decoded match entry.
 
     `field` is None if it is unknown, `size` is the value's size in bytes, and `end` is the offset of the next entry.
     """
 
-    field: Field | None
-    size: int
-    end: int
-    value: int
-    mask: int
+    def __init__(self, field: Field | None, size: int, end: int, value: int, mask: int) -> None:
+        self.field = field
+        self.size = size
+        self.end = end
+        self.value = value
+        self.mask = mask
 
 
 def read_header(data: bytes, at: int) -> tuple[Field | None, bool, int, int]:

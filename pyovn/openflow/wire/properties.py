@@ -9,14 +9,16 @@ from pyovn.openflow.error import Fault, OpenFlowError
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from typing import Final
 
-_HEAD = Struct(">HH")
+_HEAD: Final = Struct(">HH")
+_PADDING: Final = [bytes(size) for size in range(8)]
 
 
 def encode_property(kind: int, payload: bytes) -> bytes:
     """Encode a property, padded with zeros to a multiple of 8 bytes. Its length field excludes the padding."""
     size = 4 + len(payload)
-    return _HEAD.pack(kind, size) + payload + bytes(-size % 8)
+    return _HEAD.pack(kind, size) + payload + _PADDING[-size % 8]
 
 
 def encode_short(kind: int, value: int) -> bytes:
