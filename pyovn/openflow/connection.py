@@ -9,9 +9,9 @@ import logging
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER, Close, Closed, Open, Opened, Slow
 from pyovn.core.value import replace
-from pyovn.openflow.addition_runs import BUNDLE_ADD_TYPE, AdditionRun, read_run
 from pyovn.openflow.channel import Channel, LocalChannel, channel_pair
 from pyovn.openflow.error import Fault, OpenFlowError
+from pyovn.openflow.flow_runs import BUNDLE_ADD_TYPE, FlowRun, read_run
 from pyovn.openflow.match import normalized
 from pyovn.openflow.message_registry import decode, encode, encode_parts
 from pyovn.openflow.messages.errors import Error
@@ -121,7 +121,10 @@ class Connection:
         self._reconnect.probe_every(setting)
 
     def read_runs(self) -> None:
-        """Deliver consecutive additions of flows to a bundle as one `AdditionRun`. Only the switch expects that."""
+        """Deliver a bundle's consecutive additions or deletions of flows as one `FlowRun`.
+
+        Only the switch expects that.
+        """
         self._reads_runs = True
 
     def release(self) -> None:
@@ -347,7 +350,7 @@ class Connection:
                     message = self._with_implied_defaults(message)
                 self.channel.inbox.append((xid, message))
 
-    def _deliver_run(self, run: AdditionRun, frames: list[bytes]) -> None:
+    def _deliver_run(self, run: FlowRun, frames: list[bytes]) -> None:
         RECEIVED.count += len(frames)
         if self._is_logged:
             for frame in frames:

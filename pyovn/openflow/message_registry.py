@@ -20,7 +20,7 @@ from pyovn.openflow.wire.layout import WireLayout
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
-    from typing import Any
+    from typing import Any, Final
 
     from pyovn.openflow.wire.layout import Conversion, WirePart
 
@@ -29,18 +29,18 @@ __all__ = [
     "encode_parts", "find_form", "multipart_request_type",
 ]  # fmt: skip
 
-HEAD = Struct(">BBHI")
-MAX_SIZE = 0xFFFF
-LIKELY_TO_FIT = 128
+HEAD: Final = Struct(">BBHI")
+MAX_SIZE: Final = 0xFFFF
+LIKELY_TO_FIT: Final = 128
 """A multipart message with more entries is encoded piece by piece, without an attempt to encode it whole."""
-ENTRIES_AT_ONCE = 16
-_TWO_WORDS = Struct(">II")
-_TWO_SHORTS = Struct(">HH")
-_VENDOR_MESSAGE = 4
-_VENDOR_MULTIPART = 0xFFFF
-PYOVN = 0x027079
+ENTRIES_AT_ONCE: Final = 16
+_TWO_WORDS: Final = Struct(">II")
+_TWO_SHORTS: Final = Struct(">HH")
+_VENDOR_MESSAGE: Final = 4
+_VENDOR_MULTIPART: Final = 0xFFFF
+PYOVN: Final = 0x027079
 """The experimenter id of pyovn's own messages. It is a locally administered OUI, which no vendor can have."""
-_VENDORS = {"OF": 0, "NX": NICIRA, "ON": ONF, "PY": PYOVN}
+_VENDORS: Final = {"OF": 0, "NX": NICIRA, "ON": ONF, "PY": PYOVN}
 
 FAMILIES = (
     "session", "errors", "flow_mods", "flow_stats", "ports", "switch", "packets", "bundles", "groups", "meters",
@@ -124,11 +124,11 @@ class WireForm:
         return bool(self.direction and data[11] & 1)
 
 
-FORMS: dict[type, tuple[WireForm, ...]] = {}
-_by_header: dict[tuple[str, int, int], list[WireForm]] = {}
-_by_version: dict[tuple[type, int], list[WireForm]] = {}
+FORMS: Final[dict[type, tuple[WireForm, ...]]] = {}
+_by_header: Final[dict[tuple[str, int, int], list[WireForm]]] = {}
+_by_version: Final[dict[tuple[type, int], list[WireForm]]] = {}
 """A cache of the forms that a class has in a version."""
-_quick_readers: dict[tuple[int, int], Callable[[bytes], Message | None]] = {}
+_quick_readers: Final[dict[tuple[int, int], Callable[[bytes], Message | None]]] = {}
 """The `quick_read` of each form that has one, by version and message type."""
 
 

@@ -37,8 +37,10 @@ def options_of(match: Match, actions: Actions) -> list[tuple[int, int]]:
     """For each use of a tunnel option in a flow: the option's index, and the minimum number of bits that it
     must have.
     """
-    matched = [(at, 0) for at, _, _ in match.terms if at >= slot.TUN_METADATA0]
-    return [(at - slot.TUN_METADATA0, bits) for at, bits in (*matched, *_named(actions))]
+    options = [(at - slot.TUN_METADATA0, 0) for at, _, _ in match.terms if at >= slot.TUN_METADATA0]
+    if actions:
+        options += [(at - slot.TUN_METADATA0, bits) for at, bits in _named(actions)]
+    return options
 
 
 def _named(actions: Sequence[Any]) -> Iterator[tuple[int, int]]:

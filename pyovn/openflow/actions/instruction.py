@@ -14,35 +14,39 @@ from pyovn.openflow.actions.registry import decode_actions, encode_actions
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.versions import OF10, OF13, OF15
 
-_HEAD = Struct(">HH")
-_LIST = Struct(">HH4x")
-_GOTO = Struct(">HHB3x")
-_METADATA = Struct(">HH4xQQ")
-_METER = Struct(">HHI")
-_GOTO_TABLE = 1
-_WRITE_METADATA = 2
-_WRITE = 3
-_APPLY = 4
-_CLEAR = 5
-_METER_KIND = 6
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Final
+
+_HEAD: Final = Struct(">HH")
+_LIST: Final = Struct(">HH4x")
+_GOTO: Final = Struct(">HHB3x")
+_METADATA: Final = Struct(">HH4xQQ")
+_METER: Final = Struct(">HHI")
+_GOTO_TABLE: Final = 1
+_WRITE_METADATA: Final = 2
+_WRITE: Final = 3
+_APPLY: Final = 4
+_CLEAR: Final = 5
+_METER_KIND: Final = 6
 
 
-INSTRUCTION_ORDER: dict[type, int] = {Meter: 0, ClearActions: 2, WriteActions: 3, WriteMetadata: 4, GotoTable: 5}
+INSTRUCTION_ORDER: Final[dict[type, int]] = {Meter: 0, ClearActions: 2, WriteActions: 3, WriteMetadata: 4, GotoTable: 5}
 """Each instruction's position in the order of execution. Apply-Actions has position 1."""
-_POSITIONS = 6
+_POSITIONS: Final = 6
 
 
-_MAX_KEPT = 1 << 14
-_MAX_KEPT_BYTES = 512
-_decoded: dict[tuple[bytes, int], Actions | None] = clearable_dict()
+_MAX_KEPT: Final = 1 << 14
+_MAX_KEPT_BYTES: Final = 512
+_decoded: Final[dict[tuple[bytes, int], Actions | None]] = clearable_dict()
 """A cache of decoded instructions, keyed by bytes and version. Most never recur, so the first occurrence stores only
 None and the second stores the result.
 """
-_last_long: dict[tuple[bytes, int], Actions] = clearable_dict()
+_last_long: Final[dict[tuple[bytes, int], Actions]] = clearable_dict()
 """The last instructions that were too long for `_decoded`. Consecutive flows have the same ones if many ACLs share the
 addresses of a set.
 """
-_kept: dict[tuple[int, int], tuple[Actions, bytes]] = clearable_dict()
+_kept: Final[dict[tuple[int, int], tuple[Actions, bytes]]] = clearable_dict()
 """A cache of encoded instructions, keyed by the `id` of their actions. It keeps the actions alive, so that the `id` is
 not reused.
 """
@@ -156,7 +160,7 @@ def _decode(data: bytes, version: int) -> Actions:
     return found
 
 
-_SIZES = {_GOTO_TABLE: 8, _WRITE_METADATA: 24, _CLEAR: 8, _METER_KIND: 8}
+_SIZES: Final = {_GOTO_TABLE: 8, _WRITE_METADATA: 24, _CLEAR: 8, _METER_KIND: 8}
 
 
 def _decode_one(data: bytes, kind: int, version: int) -> tuple[int, Actions]:

@@ -5,7 +5,7 @@ Modules of this package register their actions; `actions/codec.py` imports them 
 
 from __future__ import annotations
 
-from contextvars import ContextVar
+from _contextvars import ContextVar  # `contextvars` would add a twentieth to the start of `ovs-ofctl`.
 from struct import Struct, error
 
 from pyovn.core.caches import clearable_dict
@@ -14,7 +14,7 @@ from pyovn.openflow.error import NICIRA, ONF, Fault, OpenFlowError
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
-    from typing import Any
+    from typing import Any, Final
 
     from pyovn.openflow.action import Action, Actions
 
@@ -23,18 +23,18 @@ if TYPE_CHECKING:
     Decoder = Callable[[bytes, int], Action]
     """A function that decodes one action, including its header, for an OpenFlow version."""
 
-ENCODERS: dict[type, Encoder] = {}
-STANDARD: dict[tuple[int, bool], Decoder] = {}
+ENCODERS: Final[dict[type, Encoder]] = {}
+STANDARD: Final[dict[tuple[int, bool], Decoder]] = {}
 """The decoders of standard actions, keyed by type and by whether the version is 1.0."""
-VENDOR: dict[int, Decoder] = {}
+VENDOR: Final[dict[int, Decoder]] = {}
 """The decoders of Nicira's actions, keyed by subtype."""
 
-EXPERIMENTER = 0xFFFF
-ONF_COPY_FIELD = 3200
+EXPERIMENTER: Final = 0xFFFF
+ONF_COPY_FIELD: Final = 3200
 """The only experimenter action that is not Nicira's. It is registered in `VENDOR` too."""
-_HEAD = Struct(">HH")
-_NICIRA_HEAD = Struct(">HHIH")
-_NICIRA_BODY = Struct(">IH")
+_HEAD: Final = Struct(">HH")
+_NICIRA_HEAD: Final = Struct(">HHIH")
+_NICIRA_BODY: Final = Struct(">IH")
 
 
 _not_imported = [
@@ -112,16 +112,16 @@ def encode_actions(actions: Actions, version: int) -> bytes:
         raise OpenFlowError(Fault.OFPBAC_BAD_TYPE, f"{missing.args[0].__name__} is not an action") from None
 
 
-MAX_NESTING = 100
+MAX_NESTING: Final = 100
 """The limit for action lists within actions such as `clone`, as in Open vSwitch. It bounds the recursion of all code
 that walks actions.
 """
 
-_nesting = ContextVar("nesting", default=0)
+_nesting: Final = ContextVar("nesting", default=0)
 
-_MAX_KEPT = 4096
-_MAX_KEPT_BYTES = 64
-_decoded: dict[tuple[bytes, int], Action] = clearable_dict()
+_MAX_KEPT: Final = 4096
+_MAX_KEPT_BYTES: Final = 64
+_decoded: Final[dict[tuple[bytes, int], Action]] = clearable_dict()
 """A cache of short actions by bytes and version, because different lists consist mostly of the same actions. It has
 none that contain actions, whose depth must be checked each time.
 """

@@ -12,24 +12,28 @@ from pyovn.openflow.text.value_text import parse_ipv4, parse_ipv6
 from pyovn.openflow.wire.subfield import header_of_32_bits, pack_range, subfield_of
 from pyovn.packet.address import format_ipv4, format_ipv6
 
-CT = 35
-NAT = 36
-CT_CLEAR = 43
-_COMMIT = 1
-_FORCE = 2
-_SRC = 1
-_DST = 2
-_PERSISTENT = 4
-_HASH = 8
-_RANDOM = 16
-_KINDS = {"": 0, "src": _SRC, "dst": _DST}
-_PRESENT = ((1, 4), (2, 4), (4, 16), (8, 16), (16, 2), (32, 2))
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Final
+
+CT: Final = 35
+NAT: Final = 36
+CT_CLEAR: Final = 43
+_COMMIT: Final = 1
+_FORCE: Final = 2
+_SRC: Final = 1
+_DST: Final = 2
+_PERSISTENT: Final = 4
+_HASH: Final = 8
+_RANDOM: Final = 16
+_KINDS: Final = {"": 0, "src": _SRC, "dst": _DST}
+_PRESENT: Final = ((1, 4), (2, 4), (4, 16), (8, 16), (16, 2), (32, 2))
 """The presence bit and size in bytes of each optional NAT field, in wire order: first and last IPv4 address, IPv6
 address and port.
 """
 
-_CT = Struct(">HIHB3xH")
-_NAT = Struct(">2xHH")
+_CT: Final = Struct(">HIHB3xH")
+_NAT: Final = Struct(">2xHH")
 
 
 @encodes(Ct)

@@ -30,6 +30,7 @@ from pyovn.packet import slot
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+    from typing import Final
 
     from pyovn.openflow.message_registry import WireForm
     from pyovn.openflow.ports import Names
@@ -39,17 +40,17 @@ if TYPE_CHECKING:
     printed.
     """
 
-_NICIRA = Struct(">HBx8sH4sHHHQQQ")
-_STANDARD = Struct(">HBx8sH8s2xQQQ2xH")
-_HEAD15 = Struct(">H2xBxH8sQ2xH")
-_COUNTERS15 = Struct(">II8sII4xIQIQ4x")
-_TWO_WORDS = Struct(">II")
-_FOUR_SHORTS = Struct(">4H")
-_TOGETHER = (slot.ETH_TYPE, slot.NW_PROTO, slot.VLAN_TCI, slot.PACKET_TYPE, slot.IN_PORT, slot.ACTSET_OUTPUT)
+_NICIRA: Final = Struct(">HBx8sH4sHHHQQQ")
+_STANDARD: Final = Struct(">HBx8sH8s2xQQQ2xH")
+_HEAD15: Final = Struct(">H2xBxH8sQ2xH")
+_COUNTERS15: Final = Struct(">II8sII4xIQIQ4x")
+_TWO_WORDS: Final = Struct(">II")
+_FOUR_SHORTS: Final = Struct(">4H")
+_TOGETHER: Final = (slot.ETH_TYPE, slot.NW_PROTO, slot.VLAN_TCI, slot.PACKET_TYPE, slot.IN_PORT, slot.ACTSET_OUTPUT)
 """The slots (indexes into `PacketFields`) whose match entries cannot be formatted one at a time, because their text
 depends on other entries or on port names.
 """
-_APPLY_ACTIONS = b"\0\4"
+_APPLY_ACTIONS: Final = b"\0\4"
 
 
 class _Unusual(Exception):

@@ -20,7 +20,7 @@ from pyovn.openflow.wire.properties import encode_property, read_properties
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
-    from typing import Any
+    from typing import Any, Final
 
     from pyovn.core.value import Value
 
@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     Conversion = tuple[Callable[[Any], Any], Callable[[Any], Any]]
     """A pair of functions that convert a wire value to an attribute, and back."""
 
-ONES32 = 0xFFFFFFFF
-ONES64 = 0xFFFFFFFFFFFFFFFF
+ONES32: Final = 0xFFFFFFFF
+ONES64: Final = 0xFFFFFFFFFFFFFFFF
 
 
 def narrow(port: int, fault: Fault = Fault.OFPBRC_BAD_PORT) -> int:
@@ -71,7 +71,7 @@ def _integer(size: int) -> tuple[str, Conversion]:
     return f"{size}s", (int.from_bytes, lambda value: value.to_bytes(size))
 
 
-CODES: dict[str, tuple[str, Conversion]] = {
+CODES: Final[dict[str, tuple[str, Conversion]]] = {
     "port": ("I", (narrow, ports.to_wide)),
     "mac": _integer(6),
     "u128": _integer(16),

@@ -20,14 +20,15 @@ from pyovn.packet import slot
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from typing import Final
 
     Term = tuple[int, int, int]
 
-_HEAD = Struct(">HH")
-_WORD = Struct(">I")
-_OXM_MATCH = 1
-_PORTS = (slot.IN_PORT, slot.ACTSET_OUTPUT)
-_MAX_PLANS = 4096
+_HEAD: Final = Struct(">HH")
+_WORD: Final = Struct(">I")
+_OXM_MATCH: Final = 1
+_PORTS: Final = (slot.IN_PORT, slot.ACTSET_OUTPUT)
+_MAX_PLANS: Final = 4096
 _ORDER = (
     " packet_type dp_hash recirc_id conj_id in_port actset_output eth_src eth_dst eth_type vlan_tci mpls_tc mpls_bos "
     "mpls_ttl mpls_label ip_src ip_dst ipv6_src ipv6_dst ip_frag ip_dscp nw_ecn nw_ttl ipv6_label nw_proto ports "
@@ -61,21 +62,21 @@ class _Plan:
         """The size of the encoded entries in bytes."""
 
 
-_METADATA = FIELDS["metadata"]
-_but_metadata: dict[tuple[object, ...], tuple[bytes, bytes]] = clearable_dict()
+_METADATA: Final = FIELDS["metadata"]
+_but_metadata: Final[dict[tuple[object, ...], tuple[bytes, bytes]]] = clearable_dict()
 """A cache for matches with `metadata`: the encoded bytes before and after its value, keyed by the other terms and the
 version.
 """
-_read: dict[bytes, tuple[str | None, tuple[Term, ...]] | None] = clearable_dict()
+_read: Final[dict[bytes, tuple[str | None, tuple[Term, ...]] | None]] = clearable_dict()
 """A cache of decoded match entries, keyed by their bytes. Most addresses never recur, so the first occurrence stores
 only None and the second stores the result.
 """
-_METADATA_HEADER = bytes.fromhex("80000408")
-_before_metadata: dict[bytes, tuple[Term, ...]] = clearable_dict()
+_METADATA_HEADER: Final = bytes.fromhex("80000408")
+_before_metadata: Final[dict[bytes, tuple[Term, ...]]] = clearable_dict()
 """A cache for decoding matches that end with `metadata`: the terms of the other entries, keyed by their bytes."""
-_satisfied: set[tuple[object, ...]] = set()
+_satisfied: Final[set[tuple[object, ...]]] = set()
 """A cache of successful prerequisite checks."""
-_plans: dict[tuple[int, ...], _Plan] = {}
+_plans: Final[dict[tuple[int, ...], _Plan]] = {}
 
 
 def encode_fields(match: Match, version: int = OF15, *, oxm: bool = True) -> bytes:

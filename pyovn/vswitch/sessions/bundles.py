@@ -9,8 +9,8 @@ from pyovn.core.budget import Steps, finish
 from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow.actions.check import check_actions
-from pyovn.openflow.addition_runs import AdditionRun
 from pyovn.openflow.error import Fault, OpenFlowError
+from pyovn.openflow.flow_runs import FlowRun
 from pyovn.openflow.message import FlowMod, Message
 from pyovn.openflow.references import check_option, options_of
 from pyovn.openflow.versions import OF12
@@ -50,7 +50,7 @@ def _apply(call: Call, transaction: Transaction, message: Any) -> Iterable[None]
         for option in options_of(message.match, message.actions):
             check_option(call.bridge.tlv, *option)
         return flow_mod(transaction, message)
-    if isinstance(message, AdditionRun):
+    if isinstance(message, FlowRun):
         return _apply_run(call, Additions(transaction), message)
     if isinstance(message, of.GroupMod):
         return group_mod(transaction, message)
@@ -69,8 +69,8 @@ def _complete(call: Call, message: Any) -> None:
     """Apply the externally visible part of a request. This runs only after all parts that may fail have succeeded."""
     if isinstance(message, FlowMod):
         call.session.flow_mods.count(message.command, call.now)
-    elif isinstance(message, AdditionRun):
-        call.session.flow_mods.count(of.FlowCommand.ADD, call.now, len(message.flows))
+    elif isinstance(message, FlowRun):
+        call.session.flow_mods.count(message.command, call.now, len(message.flows))
     elif isinstance(message, of.PacketOut):
         send_packet(call, message)
     elif isinstance(message, of.PortMod):
@@ -136,7 +136,7 @@ def _add(call: Call, message: of.BundleAdd) -> None:
     bundle.has_packets |= isinstance(message.message, of.PacketOut)
 
 
-def accepts_run(session: Session, run: AdditionRun) -> bool:
+def accepts_run(session: Session, run: FlowRun) -> bool:
     """Whether `_add` would accept each message of a run."""
     bundle = session.bundles.get(run.bundle_id)
     if bundle is None:
@@ -144,13 +144,13 @@ def accepts_run(session: Session, run: AdditionRun) -> bool:
     return not bundle.closed and bundle.flags == run.flags
 
 
-def _add_run(call: Call, run: AdditionRun) -> None:
+def _add_run(call: Call, run: FlowRun) -> None:
     bundle = call.session.bundles.pop(run.bundle_id, None) or OpenBundle(run.flags, call.xid, call.now)
     _continue(call, bundle, run)
     bundle.messages.append((call.xid, run))
 
 
-def _continue(call: Call, bundle: OpenBundle, message: of.BundleAdd | AdditionRun | of.BundleControl) -> None:
+def _continue(call: Call, bundle: OpenBundle, message: of.BundleAdd | FlowRun | of.BundleControl) -> None:
     if bundle.closed:
         raise OpenFlowError(Fault.OFPBFC_BUNDLE_CLOSED, f"bundle {message.bundle_id} is closed")
     _check_flags(bundle, message.flags)
@@ -183,16 +183,17 @@ def _commit(call: Call, bundle: OpenBundle) -> Steps:
 def _apply_all(call: Call, transaction: Transaction, bundle: OpenBundle) -> Steps:
     additions = Additions(transaction)
     for xid, message in bundle.messages:
-        if isinstance(message, AdditionRun):
+        if isinstance(message, FlowRun):
             yield from _apply_run(call, additions, message)
         else:
             yield from _apply_member(call, transaction, xid, message)
         yield
 
 
-def _apply_run(call: Call, additions: Additions, run: AdditionRun) -> Steps:
+def _apply_run(call: Call, additions: Additions, run: FlowRun) -> Steps:
+    is_addition = run.command is of.FlowCommand.ADD
     for xid, flow in run.flows:
-        if not additions.add_if_plain(flow):
+        if not is_addition or not additions.add_if_plain(flow):
             yield from _apply_member(call, additions.transaction, xid, flow)
             yield
 
@@ -218,6 +219,6 @@ HANDLERS: Handlers = {
     **dict.fromkeys((FlowMod, of.GroupMod, of.MeterMod, of.PortMod), _change),
     of.BundleControl: _control,
     of.BundleAdd: _add,
-    AdditionRun: _add_run,
+    FlowRun: _add_run,
     Committed: _confirm,
 }

@@ -15,8 +15,8 @@ from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.core.failure import log_skipped
 from pyovn.openflow import message as of
-from pyovn.openflow.addition_runs import AdditionRun
 from pyovn.openflow.error import Fault, OpenFlowError
+from pyovn.openflow.flow_runs import FlowRun
 from pyovn.openflow.message import Message
 from pyovn.vswitch.datapath import rounds
 from pyovn.vswitch.model.ofproto import has_few_megaflows
@@ -51,7 +51,7 @@ STATISTICS_REQUESTS = frozenset(
         of.MeterStatsRequest,
     )
 )
-NOT_REPORTED = frozenset((*PACKET_REQUESTS, of.BarrierRequest, of.FlowMod, of.GroupMod, of.BundleAdd, AdditionRun))
+NOT_REPORTED = frozenset((*PACKET_REQUESTS, of.BarrierRequest, of.FlowMod, of.GroupMod, of.BundleAdd, FlowRun))
 """The frequent requests that change nothing that the database shows."""
 
 HANDLERS: Handlers = {
@@ -171,7 +171,7 @@ def _handle_queued(agent: Agent, session: Session) -> None:
             return
 
         xid, message = queue.popleft()
-        if not isinstance(message, AdditionRun):
+        if not isinstance(message, FlowRun):
             RECEIVED.count += 1
         elif bundles.accepts_run(session, message):
             RECEIVED.count += len(message.flows)

@@ -10,9 +10,9 @@ from typing import Any, NamedTuple
 from pyovn.core.budget import Steps
 from pyovn.core.fair_queue import FairQueue
 from pyovn.openflow import message as of
-from pyovn.openflow.addition_runs import AdditionRun
 from pyovn.openflow.channel import Channel
 from pyovn.openflow.error import Fault, OpenFlowError
+from pyovn.openflow.flow_runs import FlowRun
 from pyovn.openflow.message import Message
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.ofproto import Ofproto
@@ -31,7 +31,7 @@ class Committed(Message, frozen=True):
 
 
 TABLE_REQUESTS = frozenset(
-    (of.FlowMod, of.GroupMod, of.MeterMod, of.BundleControl, of.BundleAdd, AdditionRun, Committed, of.BarrierRequest)
+    (of.FlowMod, of.GroupMod, of.MeterMod, of.BundleControl, of.BundleAdd, FlowRun, Committed, of.BarrierRequest)
 )
 """The requests that do not depend on megaflows, so that they need not wait for the revalidation of earlier ones."""
 PACKET_REQUESTS = frozenset((of.PacketOut, of.Resume))

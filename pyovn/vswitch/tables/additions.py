@@ -28,7 +28,7 @@ class Additions:
         """The actions of `_plain_ids`, so that no other object can get one of these ids."""
 
     def add_if_plain(self, flow: FlowMod) -> bool:
-        """Add a flow of an `AdditionRun`, if it is plain. Returns whether it was."""
+        """Add a flow of an `FlowRun`, if it is plain. Returns whether it was."""
         transaction = self.transaction
         if transaction.bridge.is_monitored:
             return False

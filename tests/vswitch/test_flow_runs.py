@@ -1,4 +1,4 @@
-"""The switch takes a run of flow additions as one unit, with the same results as for single messages."""
+"""The switch takes a run of flow changes as one unit, with the same results as for single messages."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from pyovn.core.machine import Opened
 from pyovn.core.value import replace
 from pyovn.openflow import connection as connections
 from pyovn.openflow import message as of
-from pyovn.openflow.addition_runs import MAX_RUN, AdditionRun
 from pyovn.openflow.connection import Connection
 from pyovn.openflow.error import Fault
+from pyovn.openflow.flow_runs import MAX_RUN, FlowRun
 from pyovn.openflow.message_registry import decode, encode
 from pyovn.openflow.text.action_text import parse_actions
 from pyovn.openflow.versions import OF14, OF15
@@ -76,6 +76,10 @@ def additions(count):
     return [of.BundleAdd(1, parse_rule(f"udp,udp_dst={port} actions=2")) for port in range(1, count + 1)]
 
 
+def as_deletion(flow):
+    return replace(flow, command=of.FlowCommand.DELETE_STRICT, actions=())
+
+
 def errors(replies):
     return [decode(reply)[1:] for reply in replies if isinstance(decode(reply)[2], of.Error)]
 
@@ -85,12 +89,23 @@ def test_additions_arrive_as_runs_and_count_as_single_messages():
     before = dispatch.RECEIVED.count
     client.connection.receive(None, encoded(additions(MAX_RUN + 3)), 0.0)
     runs = [message for _, message in client.connection.channel.inbox]
-    assert [type(run) for run in runs] == [AdditionRun, AdditionRun]
+    assert [type(run) for run in runs] == [FlowRun, FlowRun]
     client.board.settle()
     assert dispatch.RECEIVED.count - before == MAX_RUN + 3
     client.send(encoded([COMMIT]))
     assert len(client.flows()) == MAX_RUN + 3
     assert client.session.flow_mods.commands == {of.FlowCommand.ADD: MAX_RUN + 3}
+
+
+def test_strict_deletions_form_runs_of_their_own():
+    added = additions(5)
+    deleted = [of.BundleAdd(1, as_deletion(each.message)) for each in added[:3]]
+    client = Client(reads_runs=True)
+    client.connection.receive(None, encoded([*added, *deleted]), 0.0)
+    runs = [(run.command, len(run.flows)) for _, run in client.connection.channel.inbox]
+    assert runs == [(of.FlowCommand.ADD, 5), (of.FlowCommand.DELETE_STRICT, 3)]
+    client.send(encoded([COMMIT]))
+    assert [rule.match for rule in every_rule(client.bridge)] == [each.message.match for each in added[3:]]
 
 
 def test_refused_flow_of_a_run_gets_an_error_that_quotes_its_own_message():
@@ -148,7 +163,7 @@ OTHERS = (
 
 
 def random_message(dice, odd_share):
-    """Mostly an addition that can be part of a run."""
+    """Mostly an addition or deletion that can be part of a run."""
     if dice.random() < odd_share:
         return dice.choice(OTHERS)
     match = (
@@ -161,6 +176,8 @@ def random_message(dice, odd_share):
         match += ",tun_metadata0=1"
     actions = dice.choice(CHECKED if dice.random() < odd_share else PLAIN)
     flow = parse_rule(f"{match} actions={actions}")
+    if dice.random() < 0.3:
+        flow = as_deletion(flow)
     if dice.random() < odd_share:
         change = dice.choice(({"idle_timeout": 9}, {"flags": 1}, {"importance": 3}, {"table": 254}, {"cookie_mask": 1}))
         flow = replace(flow, **change)
