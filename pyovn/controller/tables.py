@@ -25,6 +25,8 @@ class LogicalFlag(IntFlag):
     FROM_CONTROLLER = 1 << 19
     SNOOPED = 1 << 22
     LOOKED_UP_AGAIN = 1 << 24
+    CENTRALIZED = 1 << 26
+    """A pyovn extension: the packet is leaving a router through its chassisredirect port."""
     PHYSICAL_NETWORK_ONLY = 1 << 27
     """A pyovn extension: a broadcast from ovn-controller leaves only by the localnet port."""
 

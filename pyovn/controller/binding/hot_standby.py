@@ -147,7 +147,7 @@ def _logical_table(db: Engine, ref: str) -> Iterator[int]:
 
 
 def _output_tables(db: Engine, _: str) -> tuple[int, ...]:
-    return (OFTable.REMOTE_OUTPUT, OFTable.LOCAL_OUTPUT) if is_hot(db) else ()
+    return (OFTable.REMOTE_OUTPUT, OFTable.LOCAL_OUTPUT, OFTable.LOGICAL_TO_PHYSICAL) if is_hot(db) else ()
 
 
 READING_TABLES = each(

@@ -1,11 +1,12 @@
 """Decides which member of an HA chassis group serves a gateway port.
 
 That is the most preferred member that is available, unless it has *handed over* the port's physical networks, because
-one of them has failed there. A member gets the port if all available members before it have handed over to it.
+one of them has failed there. The port then goes on to the next available member to which all its givers have handed
+over. The members in between are skipped, if they can relay its packets.
 
 For example, a router prefers gw1 to gw2, and gw2 to gw3. If only gw1 has lost its uplink, it hands over to both others,
-and gw2 serves. If gw2 has lost its uplink too, both hand over to gw3, which serves. If gw2 runs upstream's
-ovn-controller, it never hands over, and nobody hands over to it. So gw1 keeps the router.
+and gw2 serves. If gw2 has lost its uplink too, both hand over to gw3, which serves. If gw2 has not answered, gw1 hands
+over to gw3 alone, which serves too. But if gw2 runs upstream's ovn-controller, gw1 keeps the router.
 
 All members apply this rule to the same handovers, so no port needs a message of its own.
 """
@@ -23,6 +24,7 @@ from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.ref_chassis import ref_chassis
 from pyovn.query import Engine, index, query
 from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import ChassisConfig
 
 
 def checksum(name: str) -> int:
@@ -41,6 +43,13 @@ def obeys(db: Engine, chassis: str) -> bool:
     """Whether a chassis seems to run an ovn-controller that lets gateways yield. Only its answer proves that."""
     row = db.get(sb.Chassis, chassis)
     return row is not None and runs_pyovn(row)
+
+
+@query
+def _relays(db: Engine, chassis: str) -> bool:
+    """Whether a gateway passes on the packets of the ports that it does not serve, even without its ovn-controller."""
+    row = db.get(sb.Chassis, chassis)
+    return row is not None and runs_pyovn(row) and ChassisConfig.may_yield(row.other_config)
 
 
 def handover_to(db: Engine, taker: str, networks: frozenset[str]) -> Handover:
@@ -64,11 +73,13 @@ def hands_over(db: Engine, giver: str, taker: str, networks: frozenset[str]) -> 
 
 def leader_among(db: Engine, members: Sequence[str], networks: frozenset[str]) -> str | None:
     """The one of these available members, in order of preference, that serves. None if there is none."""
-    for position in reversed(range(len(members))):
-        candidate = members[position]
-        if all(hands_over(db, giver, candidate, networks) for giver in members[:position]):
-            return candidate
-    return None
+    takers: list[str] = []
+    for candidate in members:
+        if all(hands_over(db, giver, candidate, networks) for giver in takers):
+            takers.append(candidate)
+        elif not _relays(db, candidate):
+            break
+    return takers[-1] if takers else None
 
 
 @query

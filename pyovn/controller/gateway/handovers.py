@@ -103,7 +103,8 @@ class OwnHandovers:
         self._progress: dict[Offer, _Progress] = {}
         self.stable_at: dict[Uplink, float] = {}
         """The uplinks that have caused a handover, each with the time at which it will have been stable."""
-        self._unknown_until = 0.0
+        self._unknown_until: float | None = None
+        """While inherited handovers stay without a known cause, the earliest time at which that ends."""
 
     def inherit(self, handovers: frozenset[Handover], now: float) -> None:
         """Go on with the handovers of the previous process. Any uplink may have been their cause."""
@@ -113,6 +114,9 @@ class OwnHandovers:
                 self._unknown_until = now + STABLE_S
 
     def follow(self, watched: dict[Uplink, Health], now: float, *, awaits_copies: bool) -> None:
+        is_probed = Health.DOUBTFUL not in watched.values()
+        if self._unknown_until is not None and now >= self._unknown_until and is_probed:
+            self._unknown_until = None
         gains = self._db.items(_GAINS)
         if not gains and not self._progress:
             self.stable_at = {}
@@ -149,7 +153,7 @@ class OwnHandovers:
     ) -> Step:
         if progress.step is Step.TAKEN_BACK or obstacle_to(self._db, offer):
             return Step.TAKEN_BACK
-        is_inherited = is_watched and now < self._unknown_until
+        is_inherited = is_watched and self._unknown_until is not None
         if is_inherited or any(uplink.network in offer.networks for uplink in self.stable_at):
             return Step.OFFERED if progress.step is Step.OFFERED else Step.GIVEN
         if progress.step is not Step.WANTED_BACK:

@@ -14,7 +14,7 @@ from pyovn.controller.binding.hot_standby import condition_of
 from pyovn.controller.binding.links import is_peered, peer_of, port_ref
 from pyovn.controller.binding.local_datapaths import leads_on
 from pyovn.controller.binding.ports import is_here
-from pyovn.controller.binding.standby_bits import Condition, reload_rules
+from pyovn.controller.binding.standby_bits import Condition
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import setting
 from pyovn.controller.physical.ports import (
@@ -131,8 +131,6 @@ def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
         yield from _input_rules(db, row, keys, plug, routers)
     if chassis_mac is None:
         return
-    if any(router.gateway_if for router in routers):
-        yield from reload_rules(db, OFTable.LOGICAL_TO_PHYSICAL)
     for router in routers:
         # Keep the source MAC address of a gateway, because the physical network must learn it.
         if not router.is_gateway:

@@ -18,6 +18,7 @@ from pyovn.controller.binding.hot_standby import condition_of
 from pyovn.controller.binding.leader import name_of
 from pyovn.controller.binding.links import peer_of, port_ref
 from pyovn.controller.binding.ports import is_here
+from pyovn.controller.binding.standby_bits import Condition
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.interfaces import TUNNELS_TO, VTEP, Tunnel
 from pyovn.controller.host.settings import is_in_use
@@ -34,7 +35,7 @@ from pyovn.controller.physical.ports import (
 from pyovn.controller.physical.remote_ports import RemoteBinding
 from pyovn.controller.physical.tunnels import encap, tunnel_to
 from pyovn.controller.rule import Rule, put, resubmit
-from pyovn.controller.tables import OUTPORT, OFTable
+from pyovn.controller.tables import FLAGS, OUTPORT, LogicalFlag, OFTable
 from pyovn.logical.hosts import is_bridged
 from pyovn.openflow import ports
 from pyovn.openflow.action import Actions, Bundle
@@ -44,6 +45,7 @@ from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
 
 REDIRECTS = some(sb.PortBinding, lambda row: row.type == REDIRECT)
+CENTRALIZED = int(LogicalFlag.CENTRALIZED)
 
 
 def redirect_rules(db: Engine, ref: str) -> Iterator[Rule]:
@@ -56,9 +58,9 @@ def redirect_rules(db: Engine, ref: str) -> Iterator[Rule]:
     if condition := condition_of(db, ref):
         if_here = condition.restrict(to_port)
         yield Rule(OFTable.REMOTE_OUTPUT, 110, if_here, (resubmit(OFTable.LOCAL_OUTPUT),), keys.cookie)
-        yield from _serving_rules(db, row, keys, if_here)
+        yield from _serving_rules(db, row, keys, condition)
     elif is_here(db, ref):
-        yield from _serving_rules(db, row, keys, to_port)
+        yield from _serving_rules(db, row, keys, None)
         return
 
     if is_bridged(row):
@@ -74,7 +76,7 @@ def redirect_rules(db: Engine, ref: str) -> Iterator[Rule]:
         yield from _relay_rules(db, ref, keys, outputs)
 
 
-def _serving_rules(db: Engine, row: sb.PortBinding, keys: PortKeys, match: Match) -> Iterator[Rule]:
+def _serving_rules(db: Engine, row: sb.PortBinding, keys: PortKeys, condition: Condition | None) -> Iterator[Rule]:
     distributed = port_ref(db, PortOptions.distributed_port(row.options))
     router_port = db.get(sb.PortBinding, distributed or "")
     if router_port is None:
@@ -83,7 +85,23 @@ def _serving_rules(db: Engine, row: sb.PortBinding, keys: PortKeys, match: Match
     clear_in_port = put("in_port", ports.NONE)
     outport = put(OUTPORT, router_port.tunnel_key)
     actions = (outport, *zones(db, router_port.uuid), clear_in_port, resubmit(OFTable.CHECK_LOOPBACK))
-    yield Rule(OFTable.LOCAL_OUTPUT, 100, match, actions, keys.cookie)
+    if condition is None:
+        yield Rule(OFTable.LOCAL_OUTPUT, 100, keys.match(OUTPORT), actions, keys.cookie)
+        return
+    marked = (put(FLAGS, CENTRALIZED, CENTRALIZED), *actions)
+    yield Rule(OFTable.LOCAL_OUTPUT, 100, condition.restrict(keys.match(OUTPORT)), marked, keys.cookie)
+    yield from _exit_rules(keys._replace(port=router_port.tunnel_key), condition)
+
+
+def _exit_rules(keys: PortKeys, condition: Condition) -> Iterator[Rule]:
+    """The flows that drop a packet if its router has moved away while the packet was inside.
+
+    The megaflows of its passes do not change at the same moment, so it may have missed its SNAT.
+    """
+    table = OFTable.LOGICAL_TO_PHYSICAL
+    leaves = keys.match(OUTPORT, **{FLAGS: (CENTRALIZED, CENTRALIZED)})
+    yield Rule(table, 130, condition.restrict(leaves), (put(FLAGS, 0, CENTRALIZED), resubmit(table)), keys.cookie)
+    yield Rule(table, 120, leaves, (), keys.cookie)
 
 
 def _to_first_available(db: Engine, keys: PortKeys, gateways: Iterable[str]) -> Actions:

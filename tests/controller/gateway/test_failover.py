@@ -198,6 +198,40 @@ def test_third_gateway_serves_when_two_have_failed():
     assert site.holder() == "gw3"
 
 
+def test_third_gateway_serves_while_the_second_has_no_controller():
+    site = Site(hosts=("c1", "gw1", "gw2", "gw3"), db1="c1")
+    site.net.stop("gw2", "ovn-controller")
+    assert max(site.lost(3, lambda: site.link("down", "gw1"), OUT, INBOUND)) <= 1
+    assert site.holder() == "gw3"
+
+
+def test_standby_that_returns_leaves_the_router_on_the_third_while_the_first_has_no_controller():
+    site = Site(hosts=("c1", "gw1", "gw2", "gw3"), db1="c1")
+    site.link("down", "gw1")
+    site.net.wait(2)
+    site.net.must("gw2", "pyovn drain")
+    site.net.wait(2)
+    site.net.stop("gw1", "ovn-controller")
+    assert max(site.lost(8, lambda: site.set("ovn-gateway-drain=false", "gw2"), OUT, INBOUND)) <= 0.2
+    assert max(site.lost(8, lambda: site.net.start("gw1", "ovn-controller"), OUT, INBOUND)) <= 0.2
+    assert site.holder() == "gw2"
+
+
+def test_controller_that_starts_slowly_keeps_the_router_away_from_a_dead_next_hop():
+    site = Site(PROBE, db1="c1")
+    site.silence("gw1")
+    site.net.wait(6)
+    claims = site.claims()
+    node = site.net.nodes["gw1"]
+    site.net.stop("gw1", "ovn-controller")
+    node.vswitchd.freeze()
+    site.net.start("gw1", "ovn-controller")
+    site.net.wait(STABLE_S + 1)
+    node.vswitchd.freeze(frozen=False)
+    site.net.wait(10)
+    assert (site.holder(), site.claims()) == ("gw2", claims)
+
+
 def test_gateway_returns_at_once_when_its_successor_dies():
     site = Site(db1="c1")
     site.link("down", "gw1")

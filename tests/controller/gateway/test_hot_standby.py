@@ -133,6 +133,20 @@ def test_host_with_a_false_alarm_loses_nothing():
     assert re.search(r"n_packets=[1-9]", site.net.must("gw2", f"ovs-ofctl dump-flows br-int table={Table.RELAY}"))
 
 
+def test_packet_does_not_leave_without_snat_if_its_router_moves_away_between_two_passes():
+    site = Site(db1="c1")
+    site.net.nodes["gw2"].ovn_controller.freeze()
+    site.net.must("c1", "ovs-appctl bfd/set-forwarding ovn-gw1-0 false")
+    # This flow stands for the outdated megaflow of a first pass.
+    dump = site.net.must("gw2", f"ovs-ofctl --no-stats dump-flows br-int table={Table.LOCAL_OUTPUT}")
+    (serving,) = (line for line in dump.splitlines() if "priority=100,reg11=" in line)
+    outdated = re.sub(r"priority=100,reg11=[^,]*", "priority=101", serving)
+    site.net.must("gw2", f"ovs-ofctl add-flow br-int '{outdated}'")
+    with site.net.capture("outside", "ip4.src == 10.0.1.2") as leaked:
+        assert site.lost(1, None, OUT) == [1]
+    assert not leaked
+
+
 def test_packets_do_not_loop_while_no_gateway_serves():
     site = Site(hosts=THREE_GATEWAYS, db1="c1")
     for host in site.gateways:
