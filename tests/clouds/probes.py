@@ -186,7 +186,8 @@ class Pulse:
         count = len(self.answered_at)
         end = time.monotonic() + PATIENCE_S
         while len(self.answered_at) == count:
-            assert self.error is None and time.monotonic() < end, f"{self.name}: {self.error or 'no answer'}"
+            if self.error is not None or time.monotonic() >= end:
+                raise AssertionError(f"{self.name}: {self.error or 'no answer'}") from self.error
             time.sleep(0.05)
 
     def longest_silence_s(self, since=0.0):
