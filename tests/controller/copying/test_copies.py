@@ -5,9 +5,12 @@ import json
 import pytest
 
 from pyovn.controller.copying import channel, items
+from pyovn.controller.copying.handover import HANDOVER_S
 from pyovn.controller.copying.originals import Originals
 from pyovn.controller.copying.receiver import GRACE_S, LEASE_S, RENEWAL_S, RETRY_S
+from pyovn.controller.copying.table import SwitchTable
 from pyovn.controller.gateway.stages import COPIES_S
+from pyovn.packet.connection_record import OWN_TIMEOUT, Change
 from pyovn.schemas import sb
 from pyovn.vswitch.sessions import dispatch
 from tests.controller.copying.traffic import COPY, LASTING_S, NO_COPY, VIP, Traffic
@@ -177,6 +180,24 @@ def test_copies_that_nobody_renews_end_by_themselves():
     site.set("ovn-copy-connections=false", "gw2")
     traffic.run(LEASE_S + 10)
     assert traffic.established("gw2") == set()
+
+
+def test_table_like_that_of_linux_gets_a_second_renewal_when_the_retransmissions_of_a_move_are_over(monkeypatch):
+    monkeypatch.setattr(SwitchTable, "needs_second_renewal", True)
+    site, traffic, pairs = with_connections()
+    site.net.must("gw1", "pyovn drain")
+    traffic.run(HANDOVER_S / 2)
+    renewed = []
+    write = SwitchTable.write
+
+    def note_renewals(table, request):
+        if (request.change, request.timeout_s) == (Change.RENEW, OWN_TIMEOUT):
+            renewed.extend(request.records)
+        write(table, request)
+
+    monkeypatch.setattr(SwitchTable, "write", note_renewals)
+    traffic.run(HANDOVER_S)
+    assert len(renewed) == len(traffic.established("gw2")) >= len(pairs)
 
 
 @pytest.fixture
