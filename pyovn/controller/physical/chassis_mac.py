@@ -117,6 +117,13 @@ def chassis_mac_on(db: Engine, network: str) -> int | None:
     return dict(_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or "")).get(network)
 
 
+def hides_router_mac(db: Engine, ref: str, network: str) -> bool:
+    """Whether the router behind a switch port sends from this host's own MAC address, even as an active gateway."""
+    if chassis_mac_on(db, network) is None:
+        return False
+    return any(not router.is_gateway and not router.gateway_if for _, router in _router_port(db, ref))
+
+
 def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows of a localnet port that replace router MAC addresses on output, and restore them on input."""
     row = db.get(sb.PortBinding, ref)

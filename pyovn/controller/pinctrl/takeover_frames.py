@@ -11,9 +11,8 @@ from typing import NamedTuple
 
 from pyovn.controller.binding.duties import network_of
 from pyovn.controller.binding.hot_standby import condition_of, roles_of
-from pyovn.controller.binding.links import peer_of, port_ref
 from pyovn.controller.binding.standby_bits import Role, served_among
-from pyovn.controller.physical.chassis_mac import chassis_mac_on
+from pyovn.controller.physical.chassis_mac import hides_router_mac
 from pyovn.controller.physical.ports import PATCH, localnet_of, plug_of
 from pyovn.controller.pinctrl.garp import Garp, announcement_frame, is_disabled, nat_addresses
 from pyovn.controller.ref_chassis import ref_chassis
@@ -38,23 +37,16 @@ def _follows_bits(db: Engine, ref: str) -> bool:
     return ref_chassis(db, port.ha_chassis_group or "") is not None
 
 
-def _hides_mac(db: Engine, row: sb.PortBinding, localnet: str) -> bool:
-    """Whether the router sends from this host's own MAC address, as on a tenant's VLAN (`physical/chassis_mac.py`).
-
-    The physical switches must not learn the router's address then, because no later frame would correct them.
-    """
-    router = db.get(sb.PortBinding, peer_of(db, row.uuid) or "")
-    is_gateway_port = router is not None and port_ref(db, f"cr-{router.logical_port}") is not None
-    return not is_gateway_port and chassis_mac_on(db, network_of(db, localnet)) is not None
-
-
 def _prepared(db: Engine, ref: str) -> Iterator[_Prepared]:
     row = db.get(sb.PortBinding, ref)
     localnet = localnet_of(db, row.datapath) if row else None
     if row is None or localnet is None:
         return
     plug = plug_of(db, localnet)
-    if plug is None or is_disabled(db, row) or _hides_mac(db, row, localnet):
+    if plug is None or is_disabled(db, row):
+        return
+    if hides_router_mac(db, ref, network_of(db, localnet)):
+        # The physical switches must not learn the router's address, because no later frame would correct them.
         return
     macs = set()
     for gateway_port, addresses in nat_addresses(db, row):
