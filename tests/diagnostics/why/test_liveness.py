@@ -132,6 +132,17 @@ def test_lost_session_and_a_live_peers_report_give_no_only_where_a_tunnel_is_nee
     assert why(net, "b c")[0] == 2
 
 
+def test_dead_gateway_gives_no_verdict_while_a_standby_without_its_controller_may_serve():
+    net = network(with_bfd=True)
+    net.must("b", "ping -c1 172.16.0.1")
+    net.stop("node1", "ovn-controller")
+    net.stop("node3")
+    net.wait(60)
+    net.must("b", "ping -c1 172.16.0.1")
+    status, text = why(net, "b 172.16.0.1")
+    assert status == 2 and "the switch of node1 may have taken over" in text, text
+
+
 @pytest.mark.long
 def test_report_of_a_stopped_controller_does_not_count():
     net = network(with_bfd=True)

@@ -11,6 +11,7 @@ from pyovn.catalogue.kinds import Kind
 from pyovn.diagnostics.engine.explain.causes.hosts import uplink_hosts
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.model.database.memory import remembered
+from pyovn.diagnostics.model.network.hosts import gateways_of
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.schemas import sb
 
@@ -54,18 +55,6 @@ def yielding_gateways(question: Question) -> Iterator[str]:
     routers = {table.datapath.uuid for leg in question.legs for table in leg.tables if table.datapath.is_router}
     for router in sorted(routers):
         for port in network.ports(router, "chassisredirect"):
-            for chassis in _members(network, port.name):
+            for chassis in gateways_of(network, port.name):
                 for report in _reports(network).get(chassis.name, ()):
                     yield _sentence(chassis, report)
-
-
-def _members(network: ReadNetwork, port: str) -> list[sb.Chassis]:
-    """The chassis of a port's HA chassis group."""
-    southbound = network.southbound
-    bindings = southbound.where(sb.PortBinding, "logical_port", port, columns="ha_chassis_group")
-    group_ids = [row.ha_chassis_group for row in bindings if row.ha_chassis_group]
-    groups = southbound.among(sb.HAChassisGroup, "_uuid", group_ids, columns="ha_chassis")
-    member_ids = [member for group in groups for member in group.ha_chassis]
-    members = southbound.among(sb.HAChassis, "_uuid", member_ids, columns="chassis")
-    chassis_ids = [member.chassis for member in members if member.chassis]
-    return sorted(southbound.among(sb.Chassis, "_uuid", chassis_ids), key=title_of)

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from pyovn.catalogue.hosts import Host, hosts_of
+from pyovn.catalogue.hosts import Host, hosts_of, title_of
 from pyovn.catalogue.kinds import Kind
 from pyovn.catalogue.reports import decode
 from pyovn.catalogue.tunnels import obstacles
 from pyovn.catalogue.upstream import runs_upstream
 from pyovn.diagnostics.model.database.memory import remembered
 from pyovn.diagnostics.model.database.ports import LogicalPort
-from pyovn.diagnostics.model.network.liveness import tunnel_fate
+from pyovn.diagnostics.model.network.liveness import silent, tunnel_fate, witnesses_of_death
 from pyovn.diagnostics.model.network.view import ANY_HOST, NO_HOST, ReadNetwork, bridge_mappings
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
@@ -72,3 +72,27 @@ def may_run_upstream(network: ReadNetwork, host: int) -> bool:
     """Whether a host runs upstream's ovn-controller. For `ANY_HOST` and `NO_HOST`, whether any host does."""
     chassis = network.chassis(host)
     return any(map(runs_upstream, [chassis] if chassis else network.southbound.where(sb.Chassis)))
+
+
+def gateways_of(network: ReadNetwork, port: str) -> list[sb.Chassis]:
+    """The chassis of a port's HA chassis group."""
+    southbound = network.southbound
+    bindings = southbound.where(sb.PortBinding, "logical_port", port, columns="ha_chassis_group")
+    group_ids = [row.ha_chassis_group for row in bindings if row.ha_chassis_group]
+    groups = southbound.among(sb.HAChassisGroup, "_uuid", group_ids, columns="ha_chassis")
+    member_ids = [member for group in groups for member in group.ha_chassis]
+    members = southbound.among(sb.HAChassis, "_uuid", member_ids, columns="chassis")
+    chassis_ids = [member.chassis for member in members if member.chassis]
+    return sorted(southbound.among(sb.Chassis, "_uuid", chassis_ids), key=title_of)
+
+
+def unseen_successors(network: ReadNetwork, port: LogicalPort) -> list[sb.Chassis]:
+    """The standbys that may serve a gateway port although it is still bound to a dead host.
+
+    A hot standby's switch takes over by itself. Without its ovn-controller, no row shows that.
+    """
+    holder = network.chassis(network.host_of(port)) if port.chassis else None
+    if holder is None or not witnesses_of_death(network, holder.name):
+        return []
+    without_controller = [row for row in gateways_of(network, port.name) if row.name in silent(network)]
+    return [row for row in without_controller if not witnesses_of_death(network, row.name)]

@@ -15,7 +15,7 @@ from itertools import chain, pairwise
 
 from pyovn.catalogue.fault import Fate, Fault, Row, Stop, Strength, lost_if
 from pyovn.catalogue.fix import Blank, Fix, Guess, atom, command, nbctl
-from pyovn.catalogue.hosts import Host, mapping_fix, missing_bridge, unmapped
+from pyovn.catalogue.hosts import Host, mapping_fix, missing_bridge, title_of, unmapped
 from pyovn.catalogue.placement import GATEWAYS, Gateway, half_claimed, is_registered, without_host
 from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.core.listing import some_of
@@ -34,7 +34,7 @@ from pyovn.diagnostics.model.database.fetch import present
 from pyovn.diagnostics.model.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.model.endpoints.lookup import ips_of, owners
 from pyovn.diagnostics.model.network.addresses import is_within
-from pyovn.diagnostics.model.network.hosts import all_hosts, host_at, is_mapped
+from pyovn.diagnostics.model.network.hosts import all_hosts, host_at, is_mapped, unseen_successors
 from pyovn.diagnostics.model.network.liveness import (
     CHECK_COMMAND,
     WITHOUT_SWITCH,
@@ -64,8 +64,28 @@ def host_faults(question: Question, leg: Leg) -> Iterator[Fault]:
         checked = tunnels(question, question.there) if question.there and leg is question.back else []
         for near, far in around_tunnels(question, leg):
             if (far.host, near.host) not in checked:
-                yield from stopping(_before_tunnel(question, leg, near), _tunnel(question, near.host, far.host))
+                faults = _tunnel(question, near.host, far.host)
+                faults = _unless_taken_over(question, leg, (near.host, far.host), faults)
+                yield from stopping(_before_tunnel(question, leg, near), faults)
         yield from _large_keys(question, leg)
+
+
+def _unless_taken_over(question: Question, leg: Leg, ends: tuple[int, int], faults: Iterator[Fault]) -> Iterator[Fault]:
+    """The faults of a tunnel. They are only doubts if a standby may have taken the place of one of its ends."""
+    network = question.network
+    standbys: set[str] = set()
+    for router in {step.datapath.uuid for step in leg.tables if step.datapath.is_router}:
+        for port in network.ports(router, "chassisredirect"):
+            if network.host_of(port) in ends:
+                standbys.update(map(title_of, unseen_successors(network, port)))
+    if not standbys:
+        yield from faults
+        return
+    yield from (replace(fault, fate=Fate.PERHAPS_LOST) for fault in faults)
+    names = some_of(sorted(standbys))
+    yield Fault(
+        f"the switch of {names} may have taken over, but no ovn-controller reports that", fate=Fate.PERHAPS_LOST
+    )
 
 
 def _before_tunnel(question: Question, leg: Leg, near: TraceStep) -> Stop:
