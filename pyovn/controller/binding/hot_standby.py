@@ -102,6 +102,7 @@ class HotStandby:
         self._positions: dict[Role, int] = {}
         self._waiting: set[Role] = set()
         self._load_rule: Rule | None = None
+        self._loaded_revision = -1
 
     def follow(self) -> None:
         db = self._db
@@ -133,6 +134,9 @@ class HotStandby:
 
     def take_load_rule(self) -> Difference[Rule]:
         """The change of the flow that computes the bits, since the last call."""
+        if self._db.revision == self._loaded_revision:
+            return Difference((), ())
+        self._loaded_revision = self._db.revision
         earlier = self._load_rule
         self._load_rule = rule = load_rule(self._db)
         if rule == earlier:

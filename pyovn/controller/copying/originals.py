@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
+from itertools import filterfalse
 from typing import NamedTuple
 
 from pyovn.controller.copying.table import Polled, Scanned, Table
@@ -28,7 +29,8 @@ STREAM_S = 3.2
 BACKOFF = 3
 LAST_PAUSE_S = 30.0
 """A connection that is not lasting yet is looked up again, after pauses that grow by `BACKOFF` up to this."""
-KEYS_A_TURN = 128
+KEYS_A_TURN = 512
+"""Each look-up costs a turn of the whole controller. Its reply must fit into one OpenFlow message."""
 EVENTS_A_POLL = 12_000
 MAX_YOUNG = 100_000
 """These two bound the time and the memory that a flood takes. Beyond them, scans find the connections."""
@@ -81,6 +83,7 @@ class Originals:
         self._scanned: set[int] | None = None
         """The zones of the scan that is under way."""
         self._unseen: set[bytes] = set()
+        """The records that were known when it began, and that nothing has confirmed or replaced since."""
         self._examined = 0
         self._scanned_at = -NEVER
         self._rest_s = REST_S
@@ -169,7 +172,7 @@ class Originals:
             return False
         if self._scanned is None:
             self._scanned = set(self.lasting)
-            self._unseen = set().union(*self.lasting.values())
+            self._unseen = {record for known in self.lasting.values() for record in known.values()}
             self._examined = 0
             self._are_events_lost = self._owes_scan = False
         table.scan(self._scanned)
@@ -241,15 +244,16 @@ class Originals:
     def note_scan(self, part: Scanned, now: float, cost_s: float) -> Collection[int]:
         """Returns the zones whose first scan has ended."""
         assert self._scanned is not None
-        for record in part.records:
+        for record in filterfalse(self._unseen.__contains__, part.records):
             self._set(key_of(record), record)
+        self._unseen.difference_update(part.records)
         self._examined += part.examined
         if not part.is_last:
             return ()
 
-        for key in sorted(self._unseen):
-            if zone_of(key) in self._scanned:
-                self._set(key, None)
+        for record in sorted(self._unseen):
+            if zone_of(record) in self._scanned:
+                self._set(key_of(record), None)
         first_scanned = sorted(self.unscanned & self._scanned)
         self.unscanned -= self._scanned
         self._scanned = None
@@ -260,13 +264,17 @@ class Originals:
 
     def _set(self, key: bytes, record: bytes | None) -> None:
         """Note the lasting connection that has a key now."""
-        self._unseen.discard(key)
         zone = zone_of(key)
         known = self.lasting.get(zone)
-        if known is None or known.get(key) == record:
+        if known is None:
+            return
+        before = known.get(key)
+        self._unseen.discard(before)
+        if before == record:
             return
         changes = self._changes_of(zone)
-        if before := known.pop(key, None):
+        if before is not None:
+            del known[key]
             changes.ended.append(before)
         if record is not None:
             known[key] = record

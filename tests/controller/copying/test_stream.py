@@ -2,6 +2,7 @@
 
 from collections import deque
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given
@@ -10,13 +11,13 @@ from hypothesis import strategies as st
 from pyovn.controller.copying import channel, items
 from pyovn.controller.copying.channel import WINDOW, Channel, Frame
 from pyovn.controller.copying.items import Item, Kind, Outbox
-from pyovn.controller.copying.originals import Changes, Originals
+from pyovn.controller.copying.originals import POLL_S, Changes, Originals
 from pyovn.controller.copying.receiver import Receiver
 from pyovn.controller.copying.sender import Sender
-from pyovn.controller.copying.table import Writes
+from pyovn.controller.copying.table import Polled, Scanned, Writes
 from pyovn.controller.copying.zones import Role, Zone
 from pyovn.packet import connection_record
-from pyovn.packet.connection_record import Change, Ends, Fields
+from pyovn.packet.connection_record import Change, Ends, Events, Fields, Found, Progress, TableUsage
 from tests.histories.seeds import seeds
 
 ZONE_ID = b"12345678"
@@ -167,6 +168,27 @@ def test_only_the_active_gateway_of_a_zone_can_add_to_it():
     assert writes.take() is None
     receiver.receive("active", Item(Kind.ADD, ZONE_ID, portable))
     assert writes.take().records == [record(1)]
+
+
+def test_scan_finds_what_no_event_has_told_and_keeps_what_a_look_up_has_found_meanwhile():
+    kept, gone, replaced, confirmed, new, young = map(record, range(1, 7))
+    replacement = replaced[:-1] + b"\1"
+    originals = Originals()
+    originals.add(7, [kept, gone, replaced, confirmed])
+    table = Mock()
+    assert originals.scan(table, 0)
+    originals.note_scan(Scanned([kept, replacement], 2, is_last=False), 0, cost_s=0)
+
+    events = Events(list(map(connection_record.key_of, (confirmed, young))), (False, False))
+    originals.note_poll(Polled(events, has_more=False, usage=TableUsage()), 0)
+    for now, found in ((0, confirmed), (POLL_S, young)):
+        originals.note_poll(Polled(Events(), has_more=False, usage=TableUsage()), now)
+        assert originals.follow_events(table, now)
+        originals.note_lookup([Found(found, Progress.LASTING)], now)
+
+    originals.note_scan(Scanned([new], 1, is_last=True), POLL_S, cost_s=0)
+    assert originals.take_changes() == {7: Changes(ended=[replaced, gone], begun=[replacement, young, new])}
+    assert set(originals.lasting[7].values()) == {kept, replacement, confirmed, young, new}
 
 
 def active_sender(sent):
