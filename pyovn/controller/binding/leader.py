@@ -71,6 +71,14 @@ def hands_over(db: Engine, giver: str, taker: str, networks: frozenset[str]) -> 
     return bool(handovers) and handover_to(db, taker, networks) in handovers
 
 
+def reachable_takers(db: Engine, standbys: Sequence[str]) -> Iterator[str]:
+    """The standbys to which a port can go: none behind one that does not relay."""
+    for standby in standbys:
+        yield standby
+        if not _relays(db, standby):
+            return
+
+
 def leader_among(db: Engine, members: Sequence[str], networks: frozenset[str]) -> str | None:
     """The one of these available members, in order of preference, that serves. None if there is none."""
     takers: list[str] = []

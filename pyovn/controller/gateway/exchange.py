@@ -13,6 +13,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from pyovn.controller.binding.duties import PARTNERS
+from pyovn.controller.binding.ha import is_heard
 from pyovn.controller.facts import store
 from pyovn.controller.gateway.status import ETHERTYPE, Message, Status, build, parse
 from pyovn.controller.gateway.tunnel_frames import arrival_rules, send_to, sender_of
@@ -70,6 +71,8 @@ class _Conversation:
     heard_at: float = -NEVER
     latest: Message | None = None
     owes_answer: bool = False
+    was_apart: bool = False
+    """Whether the BFD session has been down since the partner last spoke."""
 
     def partner(self, now: float) -> Partner:
         is_new = now < self.began_at + GREETING_S
@@ -100,6 +103,7 @@ class Exchange:
             return False
         conversation.latest = message
         conversation.heard_at = now
+        conversation.was_apart = False
         conversation.owes_answer |= message.is_question
         return True
 
@@ -118,6 +122,7 @@ class Exchange:
         for chassis, conversation in self._conversations.items():
             if not can_hear:
                 conversation.began_at = now
+            conversation.was_apart |= not is_heard(self._db, chassis)
             conversation.heard_at = min(now, conversation.heard_at + pause_s)
             store(self._db, Partner, chassis, conversation.partner(now))
 
@@ -125,6 +130,9 @@ class Exchange:
         """What each partner has said last, however long ago; None if it has not spoken to this process."""
         latest = {chassis: conversation.latest for chassis, conversation in self._conversations.items()}
         return {chassis: message.status if message else None for chassis, message in latest.items()}
+
+    def may_have_missed_news(self, chassis: str) -> bool:
+        return self._conversations[chassis].was_apart
 
     def has_heard(self, chassis: str, status: Status) -> bool:
         """Whether the partner had this status of this host when it last spoke."""

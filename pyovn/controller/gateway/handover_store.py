@@ -1,7 +1,7 @@
 """Keeps the handovers of this gateway and of its partners as facts, and in the integration bridge's row.
 
-A handover lasts until its giver says otherwise, also while either ovn-controller restarts. The key `ovn-handovers` has
-a JSON object, which maps each giver's chassis name to a list of `Handover` pairs.
+A handover lasts until its giver says otherwise or claims the ports, also while either ovn-controller restarts. The key
+`ovn-handovers` has a JSON object, which maps each giver's chassis name to a list of `Handover` pairs.
 """
 
 from __future__ import annotations

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from pyovn.controller.binding.duties import DUTIES, HOLDERS, PARTNERS, Duty
 from pyovn.controller.binding.ha import is_alive, is_available, is_heard, is_yielding
-from pyovn.controller.binding.leader import hands_over, leader_among, obeys
+from pyovn.controller.binding.leader import handover_to, hands_over, leader_among, obeys, reachable_takers
+from pyovn.controller.facts import Handover
 from pyovn.controller.gateway.exchange import Contact, partner_of
 from pyovn.controller.gateway.weakness import absence_of, silence_of, weakness_of
 from pyovn.controller.host.chassis import chassis_ref
@@ -24,6 +25,13 @@ OBEYING = each((PARTNERS, _obeying))
 def has_claimed(db: Engine, chassis: str) -> bool:
     """Whether a partner has one of this host's ports, by the southbound database."""
     return any(chassis in HOLDERS(db, duty) for duty in db.items(DUTIES))
+
+
+def disproved_handovers(db: Engine, giver: str) -> Iterator[Handover]:
+    """The handovers that a partner cannot have in effect, because it has claimed the ports that they give away."""
+    for duty in db.items(DUTIES):
+        if giver in duty.members and giver in HOLDERS(db, duty):
+            yield from (handover_to(db, taker, duty.networks) for taker in reachable_takers(db, duty.after(giver)))
 
 
 def shows_life(db: Engine, chassis: str) -> bool:

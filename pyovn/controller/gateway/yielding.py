@@ -29,6 +29,7 @@ from pyovn.controller.gateway.succession import (
     OBSTACLES,
     SUCCESSORS,
     UNRESPONSIVE,
+    disproved_handovers,
     has_claimed,
     shows_life,
 )
@@ -196,7 +197,11 @@ class Gateway:
         for partner, status in self.exchange.latest_statuses().items():
             name = name_of(self._db, partner)
             earlier = self.known_handovers.by_giver.get(name, frozenset())
-            by_giver[name] = earlier if status is None else frozenset(status.handovers or ())
+            handovers = earlier if status is None else frozenset(status.handovers or ())
+            if handovers and self.exchange.may_have_missed_news(partner) and self._database.holds:
+                # The partner may have taken its ports back meanwhile, and have no ovn-controller that could say so.
+                handovers = handovers.difference(disproved_handovers(self._db, partner))
+            by_giver[name] = handovers
         return by_giver
 
     def due(self, now: float) -> float:

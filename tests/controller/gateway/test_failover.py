@@ -217,6 +217,32 @@ def test_standby_that_returns_leaves_the_router_on_the_third_while_the_first_has
     assert site.holder() == "gw2"
 
 
+@pytest.mark.parametrize("loses_power", [True, False])
+def test_standby_that_has_missed_the_end_of_a_handover_does_not_serve_beside_a_giver_without_controller(loses_power):
+    site = Site(db1="c1")
+    net = site.net
+    site.link("down", "gw1")
+    net.wait(2)
+    if loses_power:
+        net.stop("gw2")
+    else:
+        net.cable("gw2", "down")
+    net.wait(5)
+    site.link("up", "gw1")
+    net.wait(2)
+    net.stop("gw1", "ovn-controller")
+    if loses_power:
+        net.start("gw2")
+    else:
+        net.cable("gw2", "up")
+    net.wait(15)
+
+    net.must("outside", "ip neigh flush dev eth0")
+    with net.capture("outside", "arp.op == 2 && arp.spa == 172.16.0.20") as replies:
+        assert site.lost(1, None, INBOUND, OUT) == [0, 0]
+    assert (len(replies), site.holder()) == (1, "gw1")
+
+
 def test_controller_that_starts_slowly_keeps_the_router_away_from_a_dead_next_hop():
     site = Site(PROBE, db1="c1")
     site.silence("gw1")
