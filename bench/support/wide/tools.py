@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from support.wide.shapes import Shape, campus, floating_ip, mac
+from support.wide.shapes import Shape, campus, floating_ip, mac, update
 from support.wide.site import Group, Site
 
 
@@ -12,7 +12,8 @@ def set_up(site: Site, shape: Shape) -> None:
     bindings = "".join(f" -- lsp-bind {port} h1" for port in ("vm0", "vm1", "cr-r-ext"))
     site.run(f"ovn-sbctl chassis-add h1 geneve 127.0.0.1 {bindings}")
     site.run("ovn-sbctl set Chassis h1 other_config:ovn-bridge-mappings=public:br-ex")
-    site.commit([], "sb_cfg")
+    # `why` tests no fix for a port that Neutron owns.
+    site.commit([update("Logical_Switch_Port", port, external_ids={}) for port in ("vm0", "vm1")], "sb_cfg")
     site.write("must", [f"must team1 team0 tcp/{shape.first_port}"])
     site.write("never-any", ["never any team0 tcp/22"])
     site.write("never-internet", ["never internet all tcp/22"])
@@ -28,6 +29,7 @@ SOUTHBOUND.command(
 GROUP = Group("tools", set_up, has_peer=False)
 for _title, _words in {
     "why between VMs": "why --no-preview vm0 vm1 tcp/22",
+    "why between VMs, with the test of its fix": "why vm1 vm0 tcp/22",
     "why from the internet": f"why --no-preview internet {floating_ip(0)} tcp/22",
     "why from the internet, with the test of its fix": f"why internet {floating_ip(0)} tcp/22",
     "check must": "check must",

@@ -221,3 +221,19 @@ def test_any_cloud_that_marks_its_rows_gets_advice(key, value, title):
         )
     else:
         assert "fix:     ovn-nbctl acl-add closed" in text
+
+
+@pytest.mark.parametrize("question", ["web db", "internet 203.0.113.5"])
+def test_unmarked_acl_of_a_port_belongs_to_its_cloud_whoever_sends(question):
+    northbound = Northbound(
+        port("front", "web", "10.0.0.4", neutron_revision_number=1),
+        port("front", "db", "10.0.0.5", neutron_revision_number=1),
+        "lr-add r -- lrp-add r inner 02:00:00:00:00:01 10.0.0.1/24 -- lsp-add-router-port front to-inner inner",
+        "ls-add public -- lsp-add-localnet-port public uplink physnet",
+        "lrp-add r outer 02:00:00:00:00:02 203.0.113.2/24 -- lsp-add-router-port public to-outer outer",
+        "lrp-set-gateway-chassis outer gw -- lr-route-add r 0.0.0.0/0 203.0.113.1",
+        "lr-nat-add r dnat_and_snat 203.0.113.5 10.0.0.5",
+        "acl-add front to-lport 1000 'outport == \"db\" && ip' drop",
+    )
+    text = northbound.why(f"{question} tcp/22")
+    assert text.startswith("no: ACL") and "owner:   Neutron" in text and "ovn-nbctl" not in text, text

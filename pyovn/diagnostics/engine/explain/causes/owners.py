@@ -12,11 +12,13 @@ from pyovn.catalogue.fix import Fix, guesses_of, northbound_changes, notes_of, o
 from pyovn.core.value import replace
 from pyovn.diagnostics.engine.explain.question import Question
 from pyovn.diagnostics.engine.explain.result import Answer
+from pyovn.diagnostics.engine.reach.values import OUTPORT
 from pyovn.diagnostics.model.clouds.cloud import Cloud, ids_of
 from pyovn.diagnostics.model.clouds.known import describe, describe_holder, owner_of
 from pyovn.diagnostics.model.database.fetch import elements
+from pyovn.diagnostics.model.database.ports import LogicalPort
 from pyovn.diagnostics.model.endpoints.lookup import INTERNET
-from pyovn.diagnostics.model.network.view import NORTHBOUND
+from pyovn.diagnostics.model.network.view import MACHINES, NORTHBOUND
 from pyovn.schemas import nb, sb
 
 _TABLES = {table.__table__: table for table in NORTHBOUND}
@@ -80,7 +82,7 @@ def _owner_of_row(question: Question, row: Row | None) -> tuple[Cloud | None, st
 
 def cloud_on_path(question: Question) -> Cloud | None:
     """The cloud that owns an end or a router of the path. Clouds leave many rows unmarked, such as routes."""
-    for port in filter(None, (question.start.port, question.goal.port)):
+    for port in filter(None, (question.start.port, question.goal.port or _receiver(question))):
         row = question.southbound.one(sb.PortBinding, "logical_port", port.name)
         if row and (cloud := owner_of(port.name, row.external_ids)):
             return cloud
@@ -93,6 +95,14 @@ def cloud_on_path(question: Question) -> Cloud | None:
         rows = question.northbound.where(nb.LogicalRouter, columns="name external_ids")
         return next(filter(None, (owner_of(row.name, row.external_ids) for row in rows)), None)
     return None
+
+
+def _receiver(question: Question) -> LogicalPort | None:
+    """The VM to which a floating IP or a VIP has led the request, even if its ACLs then drop it."""
+    if question.there is None or not question.there.tables:
+        return None
+    port = question.network.port_at(question.there.tables[-1].packet[OUTPORT])
+    return port if port and port.kind in MACHINES else None
 
 
 def balancer_title(question: Question, row: nb.LoadBalancer) -> str:
