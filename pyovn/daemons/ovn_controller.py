@@ -78,7 +78,7 @@ class Agent:
         self.expiry = ExpiryWatch(process)
 
     def turn(self, now: float) -> bool:
-        before = self.machine.activity_count, self._southbound.reconnect.remotes, self.bridge_remote
+        before = self._activity()
         if now >= self._monitor_at:
             self._monitor_at = now + LOOK_AGAIN_S
             self.machine.know(IpsecMonitor, IPSEC_MONITOR, IpsecMonitor(self._process.is_running("ovs-monitor-ipsec")))
@@ -93,7 +93,7 @@ class Agent:
         self._trim_after_burst()
         if self.machine.left:
             self._process.exit()
-        after = self.machine.activity_count, self._southbound.reconnect.remotes, self.bridge_remote
+        after = self._activity()
         links = self._process.replica_links
         if (
             self.machine.is_resting
@@ -104,6 +104,11 @@ class Agent:
             # Send the acknowledgments of `nb_cfg` now, which saves an iteration of the loop.
             return any(link.turn(now) for link in links)
         return before != after
+
+    def _activity(self) -> tuple[object, ...]:
+        """A value that changes when other tasks get work. Only the first member concerns the open database sessions."""
+        machine = self.machine
+        return machine.activity_count, machine.switch.sent, self._southbound.reconnect.remotes, self.bridge_remote
 
     def due(self) -> float:
         watched = self._monitor_at if not self.machine.is_catching_up and is_encrypted(self.machine.db) else NEVER

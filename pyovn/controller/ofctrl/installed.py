@@ -159,7 +159,7 @@ class OpenFlowSession:
         self.sent = 0
         """The number of messages sent."""
         self.events = 0
-        """The number of messages received, and of requests to send the flows again."""
+        """The number of messages received other than packet-ins, and of requests to send the flows again."""
         self.responded_at = -NEVER
         """ovs-vswitchd has answered a `probe` that was sent at this time."""
         self._probe: _Probe | None = None
@@ -406,8 +406,11 @@ class OpenFlowSession:
         elif self.phase is Phase.DOWN:
             self.channel.take()  # Discard the messages of an abandoned session.
         for xid, message in self.channel.take():
-            self.events += 1
-            self._receive(xid, message, now)
+            if isinstance(message, PacketIn):
+                self.packets.append(message)
+            else:
+                self.events += 1
+                self._receive(xid, message, now)
 
     def flush(self, now: float) -> None:
         """Send the changes, or all flows in a new session or after a refusal.
@@ -489,9 +492,7 @@ class OpenFlowSession:
         self._send_message(TlvTableRequest())
 
     def _receive(self, xid: int, message: Message, now: float) -> None:
-        if isinstance(message, PacketIn):
-            self.packets.append(message)
-        elif xid in self._replies:
+        if xid in self._replies:
             self._replies[xid].append(message)
         elif self._probe is not None and xid == self._probe.xid:
             self.responded_at = self._probe.sent_at

@@ -94,6 +94,8 @@ class Dispatcher:
 
     def __init__(self, db: Engine) -> None:
         self.counters = Counters()
+        self.heard = 0
+        """The number of packets that may have changed the state of a service."""
         self.awaits_flows = False
         """Whether a flow update is unfinished. Announcements wait for it: they need the flows of a port that has just
         moved here, and are repeated only after seconds.
@@ -156,6 +158,8 @@ class Dispatcher:
             return
         if log.isEnabledFor(logging.DEBUG):
             log.debug("%s", describe(request))
+        if request.opcode not in STATELESS:
+            self.heard += 1
         with _answer_left_out(request):
             self._serve(request, now)
 
@@ -333,7 +337,10 @@ PAUSED: dict[Opcode, Callable[[bytes, bytes], bytes | None]] = {
 URGENT = frozenset({Opcode.BFD_MSG, Opcode.GATEWAY_STATUS, Opcode.UPLINK_PROBE})
 """The opcodes whose delay would look like the failure of a link."""
 
-WITHOUT_ROWS = frozenset({*MADE, *PAUSED, Opcode.LOG, Opcode.PUT_ICMP4_INNER_IP4_SRC}) - {Opcode.PUT_ND_RA_OPTS}
+STATELESS = frozenset({*MADE, *PAUSED, Opcode.DNS_LOOKUP, Opcode.LOG, Opcode.PUT_ICMP4_INNER_IP4_SRC})
+"""The opcodes that lead only to a reply or a log line, and start no timer and no transaction."""
+
+WITHOUT_ROWS = STATELESS - {Opcode.DNS_LOOKUP, Opcode.PUT_ND_RA_OPTS}
 """The opcodes that can be handled before the southbound rows have arrived."""
 
 LEARNED: dict[Opcode, Callable[[Request], LearnedEntry | None]] = {
