@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from pyovn.ovsdb.data.difference import set_changes
 from pyovn.ovsdb.operation import Condition, Mutate, Mutation, Operation, Update, by_uuid
 from pyovn.ovsdb.row import Table
 
@@ -81,8 +82,7 @@ def _keys(name: str, before: dict[str, str], wanted: dict[str, str]) -> list[Mut
 
 def _members(name: str, before: tuple[Any, ...], wanted: tuple[Any, ...]) -> list[Mutation]:
     """The mutations that turn the set `before` into `wanted`."""
-    removed = set(before).difference(wanted)
-    added = set(wanted).difference(before)
+    removed, added = set_changes(before, wanted)
     named = (("delete", removed), ("insert", added))
     return [Mutation(name, mutator, tuple(sorted(atoms))) for mutator, atoms in named if atoms]
 

@@ -15,8 +15,10 @@ from pyovn.schemas.nb import AddressSet, PortGroup
 
 _ADDRESS_BITS = {Format.IPV4: 32, Format.ETHERNET: 48, Format.IPV6: 128}
 _VERSION_BITS = {4: 32, 6: 128}
-_SPELLINGS = {32: re.compile(r"\d+\.[\d./]+"), 128: re.compile(r"[\da-f:]*::[\da-f:/]*")}
-"""The usual spellings of the addresses of each width. Recognizing them is much faster than parsing them."""
+_SPELLINGS = {32: re.compile(r"(?:[0-9]+\.[0-9./]+,)*+"), 128: re.compile(r"(?:[0-9a-f:]*::[0-9a-f:/]*,)*+")}
+"""Lists of addresses of each width in their usual spelling, each with a comma. Recognizing a list is much faster than
+parsing its addresses.
+"""
 
 
 class Fitting(NamedTuple):
@@ -88,7 +90,7 @@ def widest_misfit(db: Engine, fitting: Fitting) -> Constant | None:
 
     texts = members(db, name)
     spelling = _SPELLINGS.get(bits)
-    if spelling and all(map(spelling.fullmatch, texts)):
+    if spelling and spelling.fullmatch(",".join(texts) + ","):
         return None
     misfits = [member for member in map(parse_member, texts) if member and not fits(member, bits)]
     return max(misfits, key=lambda member: member.width, default=None)

@@ -48,6 +48,7 @@ from types import GeneratorType
 from typing import Any, Concatenate, Final, overload
 
 from pyovn.core.failure import log_skipped, place_of
+from pyovn.ovsdb.data.difference import changed_parts
 from pyovn.query._column_index import Buckets, changed_keys, join, keys_of, leave
 from pyovn.query.cell import CLEAN, DEAD, DIRTY, FAILED, SUSPECT, Cell, invalidate
 from pyovn.query.declared import DEFERRED, Change, Cross, Declared, Difference, Each, Index, Some
@@ -677,12 +678,13 @@ class Engine:
         new_answers = tuple(dict.fromkeys(new_answers))
         unit.value = new_answers
 
-        old_set = set(old_answers)
-        for answer in new_answers:
+        old_part, new_part = changed_parts(old_answers, new_answers)
+        old_set = set(old_part)
+        for answer in new_part:
             if answer not in old_set:
                 self._incref(live, answer)
-        new_set = set(new_answers)
-        for answer in old_answers:
+        new_set = set(new_part)
+        for answer in old_part:
             if answer not in new_set:
                 self._decref(live, answer)
 

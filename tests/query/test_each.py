@@ -220,3 +220,29 @@ def test_rewind_reports_all_results_again() -> None:
     for collection in (FACTS, names):
         gained, lost = db.take(collection)
         assert (sorted(gained), lost) == (["a looks at b", "b looks at a", "c looks at a"], ())
+
+
+class Counted(int):
+    """An answer that counts how often it is hashed."""
+
+    hashed = 0
+
+    def __hash__(self):
+        Counted.hashed += 1
+        return int(self)
+
+
+@pytest.mark.parametrize("place", [0, 500, 999])
+def test_one_changed_answer_among_many_hashes_the_others_only_to_drop_duplicates(place):
+    answers = each((Switch, lambda db, ref: db.get(Switch, ref).ports))
+    numbers = tuple(map(Counted, range(1000)))
+    old = Switch("s", "switch", numbers)
+    new = Switch("s", "switch", (*numbers[:place], Counted(1000), *numbers[place + 1 :]))
+    db = Engine()
+    db.feed(appeared(old))
+    db.take(answers)
+
+    Counted.hashed = 0
+    db.feed(changed(old, new))
+    assert db.take(answers) == ((1000,), (place,))
+    assert Counted.hashed < 2 * len(numbers)

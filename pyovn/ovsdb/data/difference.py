@@ -55,16 +55,23 @@ def set_difference(old: Any, new: Any) -> tuple[Any, ...]:
 
 
 def set_changes(old: Any, new: Any) -> tuple[set[Any], set[Any]]:
-    """The removed and the added elements of a tuple without duplicates.
-
-    A large set usually changes in one place. The equal parts before and after it are skipped by comparing slices, which
-    is much faster than hashing their elements.
-    """
+    """The removed and the added elements of a tuple without duplicates."""
     for toggle in _recent:
         if toggle.old is old and toggle.new is new:
             removed = {atom for atom in toggle.diff if has(old, atom)}
             return removed, set(toggle.diff) - removed
 
+    old_part, new_part = changed_parts(old, new)
+    before = set(old_part)
+    after = set(new_part)
+    return before - after, after - before
+
+
+def changed_parts(old: Any, new: Any) -> tuple[Any, Any]:
+    """Two tuples without most of their common beginning and end.
+
+    A large set usually changes in one place. Comparing slices is much faster than hashing their elements.
+    """
     first = 0
     old_end = len(old)
     new_end = len(new)
@@ -73,9 +80,7 @@ def set_changes(old: Any, new: Any) -> tuple[set[Any], set[Any]]:
     while first + FEW <= min(old_end, new_end) and old[old_end - FEW : old_end] == new[new_end - FEW : new_end]:
         old_end -= FEW
         new_end -= FEW
-    before = set(old[first:old_end])
-    after = set(new[first:new_end])
-    return before - after, after - before
+    return old[first:old_end], new[first:new_end]
 
 
 def patched(type_: Type, old: Any, diff: Any) -> Any:
