@@ -50,3 +50,11 @@ def test_packet_that_teaches_an_address_ends_the_rest(host):
     host.agent.tick(host.now)
     assert replies(host) == 1
     assert [row.ip for row in host.sb.rows(sb.MACBinding).values()] == ["10.0.0.2"]
+
+
+def test_rest_goes_on_after_a_packet_that_turns_out_to_change_nothing(host):
+    for _ in range(2):
+        host.run()
+        host.switch.channel.send(NEIGHBOR)
+        host.agent.tick(host.now)
+    assert host.agent.is_resting
