@@ -38,7 +38,8 @@ def is_expired(ofproto: Ofproto, megaflow: Megaflow, now: float) -> bool:
     """Whether a megaflow has been unused for too long."""
     rounds = ofproto.rounds
     if megaflow.used >= now - rounds.max_idle_s:
-        return megaflow.used < now - MOVING_S and not rounds.is_max_idle_set and _moves_address(megaflow)
+        is_quiet = megaflow.used < now - MOVING_S and not rounds.is_max_idle_set
+        return is_quiet and any(_moves_address(learning) for learning in megaflow.learning)
     return (
         rounds.is_max_idle_set
         or not ofproto.datapath.keeps_idle_megaflows
@@ -47,13 +48,11 @@ def is_expired(ofproto: Ofproto, megaflow: Megaflow, now: float) -> bool:
     )
 
 
-def _moves_address(megaflow: Megaflow) -> bool:
-    for learning in megaflow.learning:
-        if isinstance(learning, LearnAddress):
-            known = learning.bridge.macs.learned.get((learning.vlan, learning.address))
-            if known is not None and not known.is_static and known.port != learning.port:
-                return True
-    return False
+def _moves_address(learning: Learning) -> bool:
+    if not isinstance(learning, LearnAddress):
+        return False
+    known = learning.bridge.macs.learned.get((learning.vlan, learning.address))
+    return known is not None and not known.is_static and known.port != learning.port
 
 
 def _may_wait(megaflow: Megaflow) -> bool:
@@ -76,10 +75,8 @@ def _changes_nothing(learning: Learning) -> bool:
     """
     if not isinstance(learning, LearnAddress) or learning.hold:
         return False
-    known = learning.bridge.macs.learned.get((learning.vlan, learning.address))
-    if known is None:
-        return False
-    return known.is_static or known.port == learning.port
+    is_known = (learning.vlan, learning.address) in learning.bridge.macs.learned
+    return is_known and not _moves_address(learning)
 
 
 def remove_idle(ofproto: Ofproto, now: float) -> Iterator[None]:
