@@ -82,19 +82,8 @@ class Host(Node):
     The last is in the bridge br-ex, for the physical network `public`.
     """
 
-    def __init__(
-        self,
-        parent,
-        fabric,
-        number,
-        *,
-        is_gateway=False,
-        remote=SOUTHBOUND,
-        upstream=None,
-        certify=None,
-        on_module=False,
-    ):
-        """For an `ssl:` remote, `certify` takes the chassis name, and returns the arguments of `ovs-vsctl set-ssl`.
+    def __init__(self, parent, fabric, number, *, is_gateway=False, upstream=None, join=None, on_module=False):
+        """`join` takes the host, and connects it to its databases. Without it, the host connects to `Central`.
 
         Upstream's switch gets its userspace datapath unless `on_module`, because the kernel may lack the module.
         """
@@ -108,12 +97,8 @@ class Host(Node):
         for segment in ("tunnel", "public"):
             fabric.connect(self, segment)
         self.start_switch()
-        if certify:
-            self.vsctl(f"set-ssl {certify(self.chassis)}")
         settings = {
             "hostname": self.hostname,
-            "ovn-remote": f"'\"{remote}\"'",
-            "ovn-remote-probe-interval": 60000,
             "ovn-encap-type": "geneve",
             "ovn-encap-ip": self.tunnel_address,
             "ovn-bridge-mappings": "public:br-ex",
@@ -131,6 +116,14 @@ class Host(Node):
         self.sh(f"ip address add {self.tunnel_address}/24 dev {'br-tunnel' if self._is_netdev else 'tunnel'}")
         self._add_bridge("br-ex", "public")
         self.vsctl("set Open_vSwitch . " + " ".join(f"external_ids:{key}={value}" for key, value in settings.items()))
+        if join:
+            join(self)
+        else:
+            self.connect(SOUTHBOUND)
+
+    def connect(self, remote):
+        settings = f"external_ids:ovn-remote='\"{remote}\"' external_ids:ovn-remote-probe-interval=60000"
+        self.vsctl(f"set Open_vSwitch . {settings}")
         self.start_controller()
 
     def _add_bridge(self, name, device):

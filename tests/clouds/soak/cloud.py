@@ -13,7 +13,7 @@ from typing import NamedTuple
 from tests.clouds.machines import Machine
 from tests.clouds.ovn import Host
 from tests.clouds.site import UPLINK, UPLINK6
-from tests.clouds.soak.cluster import SOUTHBOUND_OF_HOSTS, Cluster
+from tests.clouds.soak.cluster import InvitedCluster, UpstreamCluster
 from tests.waiting import eventually
 
 ALLOWED_PORT, FORBIDDEN_PORT = 7000, 9999
@@ -91,11 +91,11 @@ class Cloud:
     def __init__(self, site, upstream):
         self.site = site
         self.copies_connections = not upstream
-        self.cluster = Cluster(site, upstream)
+        self.cluster = UpstreamCluster(site, upstream) if upstream else InvitedCluster(site)
         self.small_disk = site.directory / "h2"
         self.small_disk.mkdir()
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "none", self.small_disk], check=True)
-        options = {"remote": SOUTHBOUND_OF_HOSTS, "upstream": upstream, "certify": self.cluster.certify_host}
+        options = {"upstream": upstream, "join": self.cluster.join}
         self.hosts = [site.add(Host(site.directory, site.fabric, number, **options)) for number in (1, 2, 3, 4)]
         self.steady_host, self.host, self.gateway, self.steady_gateway = self.hosts
         self.nodes = [*self.cluster.members, *self.hosts]
@@ -164,7 +164,7 @@ class Cloud:
                 f"ovn-sbctl --timeout=10 wait-until Port_Binding cr-t{tenant}-public "
                 f"chassis=$(ovn-sbctl --timeout=10 get Chassis {chassis} _uuid)"
             )
-            eventually(lambda command=command: self.cluster.client.succeeds(command))
+            eventually(lambda command=command: self.cluster.southbound_reader.succeeds(command))
 
     def keep_mac_bindings(self):
         """A MAC binding that expires changes the flows, although the configuration is the same."""

@@ -62,13 +62,21 @@ def _killed_on_host(host, daemon):
 
 
 @contextmanager
-def _servers_killed(members, *databases):
+def _servers_killed(cluster, members, *databases):
     for member in members:
         for database in databases:
             _kill(member, f"ovn{database}_db")
     yield
     for member in members:
-        member.start_databases()
+        cluster.start(member)
+
+
+def _leader_killed(cluster, database):
+    return _servers_killed(cluster, [cluster.leader(database)], database)
+
+
+def _majority_killed(cluster):
+    return _servers_killed(cluster, cluster.members[1:], "nb", "sb")
 
 
 @contextmanager
@@ -79,7 +87,7 @@ def _northd_failed(cluster, *, is_killed):
     if is_killed:
         _kill(second, "ovn-northd")
         yield
-        second.start_northd()
+        cluster.start(second)
     else:
         with _stopped(second, "ovn-northd"):
             yield
@@ -141,11 +149,11 @@ def _drained(cloud):
 
 
 FAULTS = (
-    Fault("Southbound leader killed", lambda cloud: _servers_killed([cloud.cluster.leader("sb")], "sb"), HELD_S),
-    Fault("Northbound leader killed", lambda cloud: _servers_killed([cloud.cluster.leader("nb")], "nb"), HELD_S),
+    Fault("Southbound leader killed", lambda cloud: _leader_killed(cloud.cluster, "sb"), HELD_S),
+    Fault("Northbound leader killed", lambda cloud: _leader_killed(cloud.cluster, "nb"), HELD_S),
     Fault("Southbound leader stopped", lambda cloud: _stopped(cloud.cluster.leader("sb"), "ovnsb_db"), HELD_S),
     Fault("Southbound leader cut off", lambda cloud: _cut(cloud, cloud.cluster.leader("sb")), HELD_S),
-    Fault("Two of three members killed", lambda cloud: _servers_killed(cloud.cluster.members[1:], "nb", "sb"), HELD_S),
+    Fault("Two of three members killed", lambda cloud: _majority_killed(cloud.cluster), HELD_S),
     Fault("Active `ovn-northd` killed", lambda cloud: _northd_failed(cloud.cluster, is_killed=True), HELD_S),
     Fault("Active `ovn-northd` stopped", lambda cloud: _northd_failed(cloud.cluster, is_killed=False), HELD_S),
     Fault("Host cut off from the databases", lambda cloud: _cut(cloud, cloud.host, "mgmt"), HELD_S),
