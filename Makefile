@@ -23,7 +23,7 @@ BUILT := build/compiled-O$(or $(PYOVN_OPT_LEVEL),2)$(if $(findstring sanitize,$(
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: help demo docs quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-arm64 test-clients test-clouds soak test-previous test-dist dist bundle tools-file unpack-bundle deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
+.PHONY: help demo docs quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-maintenance test-arm64 test-clients test-clouds soak test-previous test-dist dist bundle tools-file unpack-bundle deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -90,6 +90,14 @@ test-uplinks: $(VENV)/.developing system  ## Test LACP, STP, IPsec and a gateway
 	tests/kernels/run.sh $(firstword $(KERNELS)) bash tests/kernels/uplinks.sh
 	tests/kernels/run.sh $(firstword $(KERNELS)) tests/clouds/enter.sh $(BIN)/python -m pytest tests/integration/test_gateway_module.py
 	tests/kernels/run.sh $(firstword $(KERNELS)) bash -c 'modprobe openvswitch && tests/clouds/enter.sh $(BIN)/python -m pytest tests/integration/test_gateway_copies.py -k survive'
+
+# Three gateways are drained and rebooted in turn: with 1,000 routers, and then on the kernel module with each switch.
+MAINTENANCE = $(BIN)/python -m pytest tests/integration/test_gateway_maintenance.py -k drained
+test-maintenance: $(VENV)/.developing system-kernels  ## Test the maintenance of gateways under traffic, as root
+	@test -d "$(PYOVN_REFERENCE)" || { echo "make: set PYOVN_REFERENCE to the directory where upstream OVN and Open vSwitch are installed" >&2; exit 1; }
+	PYOVN_ROUTERS=1000 $(MAINTENANCE)
+	for switch in pyovn upstream; do PYOVN_ROUTERS=3 PYOVN_SWITCH=$$switch tests/kernels/run.sh $(firstword $(KERNELS)) \
+	    bash -c 'modprobe -a openvswitch vport-geneve nf_conntrack_netlink && tests/clouds/enter.sh $(MAINTENANCE)' || exit 1; done
 
 # Builds the bundle and the single file on an emulated Arm64, and runs them under its kernel. It needs root and micromamba.
 test-arm64:  ## Test the bundle and the tools on an emulated Arm64

@@ -98,6 +98,7 @@ def kernel_suites(kernels, modules):
             yield Suite(f"kernel-{kernel}-{script}", words, modules, uses_reference=script == "counters")
     yield Suite("test-migration", ("system-kernels", "test-migration"), modules)
     yield Suite("test-uplinks", ("test-uplinks",), modules)
+    yield Suite("test-maintenance", ("test-maintenance",), modules, (ROOT, REFERENCE), uses_reference=True)
     yield Suite("test-purge", ("test-purge",), modules)
 
 
