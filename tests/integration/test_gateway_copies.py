@@ -352,3 +352,4 @@ def test_upstreams_userspace_datapath_is_reported_as_unsupported():
         net.add_routers(1)
         eventually(lambda: f"{COPY} has no effect, because the switch refuses" in findings_of(net.first))
         assert f"{COPY} has no effect" in net.first.run(f"{PYOVN} doctor").stdout
+        assert "unknown vendor" not in net.first.log("ovs-vswitchd.log")

@@ -25,6 +25,7 @@ from pyovn.packet.flow import TCP, UDP
 WRITES_A_TURN = 96
 DEFAULT_TIMEOUTS_S = {TCP: 432_000, UDP: 120}
 """Linux's defaults, for a table that does not tell its own."""
+_REFUSAL = "the switch refuses: it must be pyovn's, 26.3.12 or later, or use the kernel module"
 FULL_REPLY = 1000
 """After a reply with this many events, the switch probably has more."""
 
@@ -165,7 +166,11 @@ class SwitchTable:
         self._owes_poll = False
         self._position = 0
         self._records: list[bytes] = []
-        self.look_up(())
+        if switch.is_pyovn:
+            self.look_up(())
+        else:
+            # Open vSwitch would log a warning for the request.
+            self.obstacle = _REFUSAL
 
     @property
     def is_busy(self) -> bool:
@@ -234,7 +239,7 @@ class SwitchTable:
         if isinstance(reply, LookupReply):
             entries = connection_record.split(reply.entries, SIZE + 1)
             return Result(found=[Found(each[:SIZE], Progress(min(each[SIZE], Progress.CLOSED))) for each in entries])
-        self.obstacle = "the switch refuses: it must be pyovn's, 26.3.12 or later, or use the kernel module"
+        self.obstacle = _REFUSAL
         return Result()
 
     def _polled(self, reply: EventsReply) -> Polled:
