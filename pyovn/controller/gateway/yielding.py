@@ -107,6 +107,8 @@ class Gateway:
         self._entered_at = 0.0
         self._was_last = False
         """Whether all partners seemed to be off when this gateway was cut off. It then need not wait for them."""
+        self._is_new = True
+        """Whether this host has heard no other since it has become a gateway."""
         self._answers_by = 0.0
         """The time by which the partners can have answered, after this gateway was out of their reach."""
         self.has_flows = False
@@ -157,9 +159,11 @@ class Gateway:
             self._answers_by = now + ANSWER_S
         self._had_flows = self.has_flows
         if self._stage is Stage.IDLE and not self._is_needed(now):
+            self._is_new = True
             self.known_handovers.replace({})
             return []
 
+        self._is_new = self._is_new and not self._can_hear
         self._reach.follow(now)
         packets = self.uplinks.follow(now, sent_until)
         health = self.uplinks.health(now)
@@ -255,11 +259,12 @@ class Gateway:
     def _situation(self, now: float) -> Situation:
         db = self._db
         states = {session.state for session in db.items(_SESSIONS)}
+        is_deaf = not self._can_hear and self.may_be_replaced
         return Situation(
             in_stage_s=now - self._entered_at,
             is_needed=self._is_needed(now),
-            is_alone=states == {PeerState.DOWN} and not self._can_hear and self.may_be_replaced,
-            is_deaf=not self._can_hear and self.may_be_replaced,
+            is_alone=states == {PeerState.DOWN} and is_deaf and not self._awaits_first_sessions,
+            is_deaf=is_deaf,
             has_reason=self.is_in_maintenance(now),
             has_obstacle=bool(db.items(OBSTACLES)),
             owes_copies=self._stage is Stage.PREPARES and self._owes_copies,
@@ -283,6 +288,11 @@ class Gateway:
     @property
     def _can_hear(self) -> bool:
         return self.has_flows and any(session.is_heard for session in self._db.items(_SESSIONS))
+
+    @property
+    def _awaits_first_sessions(self) -> bool:
+        """Whether the sessions are down only because they are new, and no partner has claimed a port."""
+        return self._is_new and not any(has_claimed(self._db, partner) for partner in self._db.items(OBEYING))
 
     @property
     def may_be_replaced(self) -> bool:

@@ -243,6 +243,15 @@ def test_standby_that_has_missed_the_end_of_a_handover_does_not_serve_beside_a_g
     assert (len(replies), site.holder()) == (1, "gw1")
 
 
+def test_first_standby_does_not_take_the_router_while_the_sessions_begin():
+    site = Site(db1="c1")
+    site.nbctl("lrp-del-gateway-chassis r1-outside gw2")
+    site.net.wait(10)
+    before = site.log("gw2").count("Claiming")
+    assert max(site.lost(6, lambda: site.prefer("r1-outside", "gw1", "gw2"), OUT, INBOUND)) <= 0.2
+    assert (site.holder(), site.log("gw2").count("Claiming")) == ("gw1", before)
+
+
 def test_controller_that_starts_slowly_keeps_the_router_away_from_a_dead_next_hop():
     site = Site(PROBE, db1="c1")
     site.silence("gw1")
