@@ -22,7 +22,7 @@ from pyovn.packet import connection_record
 from pyovn.packet.connection_record import KEY_SIZE, OWN_TIMEOUT, SIZE, Change, Events, Found, Progress, TableUsage
 from pyovn.packet.flow import TCP, UDP
 
-WRITES_A_TURN = 96
+WRITES_A_TURN = 256
 DEFAULT_TIMEOUTS_S = {TCP: 432_000, UDP: 120}
 """Linux's defaults, for a table that does not tell its own."""
 _REFUSAL = "the switch refuses: it must be pyovn's, 26.3.12 or later, or use the kernel module"

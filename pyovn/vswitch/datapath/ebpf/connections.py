@@ -73,6 +73,8 @@ class KernelConnections:
         self._changed_keys = maps.array(changes.KEYS)
         self._stamps = maps.array(changes.STAMPS)
         self._hand = 0
+        self._last_found = 0
+        """The slot of the connection that `find` has returned last."""
         self._policies[0] = _policy({})
 
     def adopt(self, slots: bytes) -> None:
@@ -181,6 +183,7 @@ class KernelConnections:
         state = stored.state.value
         if state == BUSY:
             return None
+        self._last_found = slot
         progress = progress_of(state & STAGE, is_replied=bool(stored.is_replied), is_assured=bool(stored.is_assured))
         has_numbers = connection_record.protocol_of(key) == TCP and any(side.window for side in stored.tcp.sides)
         return Found(self._record_at(slot), progress, has_numbers)
@@ -200,7 +203,7 @@ class KernelConnections:
         return bool(self._run(request))
 
     def renew(self, record: bytes, timeout_s: int, now: float) -> None:
-        request = self._request_for(RENEW, record, now)
+        request = self._request_for(RENEW, record)
         if request is None or (stage := request.terms[0].value) not in LASTING_STAGES:
             return
         policy = self._policies[self._zones[connection_record.zone_of(record)].policy]
@@ -208,13 +211,13 @@ class KernelConnections:
         self._run(request)
 
     def remove(self, record: bytes, now: float) -> None:
-        if request := self._request_for(END, record, now):
+        if request := self._request_for(END, record):
             self._run(request)
 
-    def _request_for(self, task: int, record: bytes, now: float) -> Request | None:
-        """A request for the connection that has exactly this record, in its present stage; None if there is none."""
-        slot = self._slot_with(Tuple.from_buffer_copy(record), now)
-        if slot is None or self._record_at(slot) != record:
+    def _request_for(self, task: int, record: bytes) -> Request | None:
+        """A request for the connection that was found last, in its present stage; None if another has its slot now."""
+        slot = self._last_found
+        if self._record_at(slot) != record:
             return None
         stage = self._slots[slot].state.value & STAGE
         request = Request(first=slot, last=slot, task=task, until=BUSY - 1, count=1)
