@@ -64,28 +64,30 @@ def host_faults(question: Question, leg: Leg) -> Iterator[Fault]:
         checked = tunnels(question, question.there) if question.there and leg is question.back else []
         for near, far in around_tunnels(question, leg):
             if (far.host, near.host) not in checked:
-                faults = _tunnel(question, near.host, far.host)
-                faults = _unless_taken_over(question, leg, (near.host, far.host), faults)
+                faults = _tunnel_on_path(question, leg, near.host, far.host)
                 yield from stopping(_before_tunnel(question, leg, near), faults)
         yield from _large_keys(question, leg)
 
 
-def _unless_taken_over(question: Question, leg: Leg, ends: tuple[int, int], faults: Iterator[Fault]) -> Iterator[Fault]:
+def _tunnel_on_path(question: Question, leg: Leg, near: int, far: int) -> Iterator[Fault]:
     """The faults of a tunnel. They are only doubts if a standby may have taken the place of one of its ends."""
-    network = question.network
-    standbys: set[str] = set()
-    for router in {step.datapath.uuid for step in leg.tables if step.datapath.is_router}:
-        for port in network.ports(router, "chassisredirect"):
-            if network.host_of(port) in ends:
-                standbys.update(map(title_of, unseen_successors(network, port)))
+    faults = list(_tunnel(question, near, far))
+    standbys = sorted(set(_unseen_standbys(question, leg, (near, far)))) if faults else []
     if not standbys:
         yield from faults
         return
     yield from (replace(fault, fate=Fate.PERHAPS_LOST) for fault in faults)
-    names = some_of(sorted(standbys))
-    yield Fault(
-        f"the switch of {names} may have taken over, but no ovn-controller reports that", fate=Fate.PERHAPS_LOST
-    )
+    fact = f"the switch of {some_of(standbys)} may have taken over, but no ovn-controller reports that"
+    yield Fault(fact, fate=Fate.PERHAPS_LOST)
+
+
+def _unseen_standbys(question: Question, leg: Leg, hosts: tuple[int, int]) -> Iterator[str]:
+    """The standbys that may serve those routers of a path whose gateway ports are bound to one of `hosts`."""
+    network = question.network
+    for router in {step.datapath.uuid for step in leg.tables if step.datapath.is_router}:
+        for port in network.ports(router, "chassisredirect"):
+            if network.host_of(port) in hosts:
+                yield from map(title_of, unseen_successors(network, port))
 
 
 def _before_tunnel(question: Question, leg: Leg, near: TraceStep) -> Stop:
