@@ -264,3 +264,18 @@ def test_long_dump_is_a_snapshot_and_does_not_block_other_sessions(board: Board)
     *parts, last = received(board, reader)
     assert [flow.priority for part in parts for flow in part.flows] == list(range(2000))[::-1]
     assert ([part.more for part in parts], last) == ([True] * 19 + [False], of.BarrierReply())
+
+
+@pytest.mark.parametrize("request_", [of.GroupDescRequest(), of.GroupStatsRequest()])
+def test_long_dump_of_groups_is_a_snapshot_and_does_not_block_other_sessions(board: Board, request_) -> None:
+    board.ask(*(of.GroupMod(of.GroupCommand.ADD, number) for number in range(1000)))
+    reader = listener(board)
+    reader.send(request_)
+    board.switch.ofproto.budget.share_ns = 0
+    board.switch.tick(board.now)
+    assert board.switch.due() == 0
+    board.ask(of.GroupMod(of.GroupCommand.DELETE, of.ALL_GROUPS))
+    board.settle()
+    parts = received(board, reader)
+    assert [group.group_id for part in parts for group in part.groups] == list(range(1000))
+    assert [part.more for part in parts] == [True] * 4 + [False]

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Any
 
 from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
@@ -15,7 +17,7 @@ from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, ANY_GROUP, Message, M
 from pyovn.openflow.messages.port_stats import POLICED
 from pyovn.openflow.messages.queues import ALL_QUEUES
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
-from pyovn.vswitch.model.bridge import Bridge
+from pyovn.vswitch.model.bridge import Bridge, GroupEntry
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import Rule, leads_to
 from pyovn.vswitch.sampling.ipfix import WHOLE_BRIDGE, Exporter
@@ -26,8 +28,9 @@ from pyovn.vswitch.tables.flow_mods import select
 QUEUE_REQUESTS = counter("ofproto_queue_req")
 METERS_READ = counter("dpif_meter_get")
 
-AT_ONCE = 100
-"""The number of flows per reply message, chosen so that a message stays below 64 KiB."""
+FLOWS_AT_ONCE = 100
+GROUPS_AT_ONCE = 200
+"""The numbers of entries that a dump sends between two pauses."""
 FLOWS_A_STEP = 32
 """The number of flows that are selected between two pauses."""
 
@@ -47,16 +50,29 @@ def _leading_to(rules: Iterator[Rule | None], out_port: int, out_group: int) -> 
 
 
 class RestOfDump(Message, frozen=True):
-    """The unsent part of a flow dump. It blocks this session's later requests, but not other sessions."""
+    """The unsent part of a dump. It blocks this session's later requests, but not other sessions."""
 
-    rules: deque[Rule]
-    is_plain: bool
+    items: deque[Any]
+    at_once: int
+    describe: Callable[[Any, float], object]
+    """Returns the reply's entry for an item, at a time."""
+    reply: Callable[[tuple[Any, ...], bool], Message]
+    """Makes a reply from its entries and its flag `more`."""
+
+
+def _continue_dump(call: Call, rest: RestOfDump) -> None:
+    count = min(rest.at_once, len(rest.items))
+    entries = [rest.describe(rest.items.popleft(), call.now) for _ in range(count)]
+    call.reply(rest.reply(tuple(entries), bool(rest.items)))
+    if rest.items and call.is_awaited:
+        call.session.waiting.appendleft((call.xid, rest))
 
 
 def _flows(call: Call, message: of.FlowStatsRequest) -> Steps:
     rules: deque[Rule] = deque()
     yield from sort_rules(_selected(call.bridge, message), rules)
-    _some_flows(call, RestOfDump(rules, message.is_plain))
+    reply = partial(of.FlowStatsReply, is_plain=message.is_plain)
+    _continue_dump(call, RestOfDump(rules, FLOWS_AT_ONCE, flow_stats, reply))
 
 
 def sort_rules(selected: Iterator[Rule | None], rules: deque[Rule]) -> Steps:
@@ -70,13 +86,6 @@ def sort_rules(selected: Iterator[Rule | None], rules: deque[Rule]) -> Steps:
     for key in sorted(by_table_and_priority):
         rules += by_table_and_priority.pop(key)
         yield
-
-
-def _some_flows(call: Call, rest: RestOfDump) -> None:
-    part = tuple([flow_stats(rest.rules.popleft(), call.now) for _ in range(min(AT_ONCE, len(rest.rules)))])
-    call.reply(of.FlowStatsReply(part, bool(rest.rules), rest.is_plain))
-    if rest.rules and call.is_awaited:
-        call.session.waiting.appendleft((call.xid, rest))
 
 
 def flow_stats(rule: Rule, now: float) -> of.FlowStats:
@@ -204,43 +213,34 @@ def _ipfix_flow(call: Call, message: object) -> Message:
     return of.IpfixFlowReply(tuple(entries))
 
 
-def _group_numbers(bridge: Bridge, asked: int) -> list[int]:
-    if asked in (ALL_GROUPS, ANY_GROUP):
-        return sorted(bridge.groups)
-    return [asked] if asked in bridge.groups else []
+def _asked_groups(bridge: Bridge, asked: int) -> deque[GroupEntry]:
+    numbers = sorted(bridge.groups) if asked in (ALL_GROUPS, ANY_GROUP) else [asked]
+    return deque(bridge.groups[number] for number in numbers if number in bridge.groups)
 
 
-def _group_desc(call: Call, message: of.GroupDescRequest) -> Message:
-    entries = []
-    for number in _group_numbers(call.bridge, message.group_id):
-        config = call.bridge.groups[number].config
-        entries.append(
-            of.GroupDesc(
-                number,
-                config.type,
-                config.buckets,
-                config.selection_method,
-                config.selection_param,
-                config.selection_fields,
-            )
-        )
-    return of.GroupDescReply(tuple(entries))
+def _group_desc(call: Call, message: of.GroupDescRequest) -> None:
+    groups = _asked_groups(call.bridge, message.group_id)
+    _continue_dump(call, RestOfDump(groups, GROUPS_AT_ONCE, _describe_group, of.GroupDescReply))
 
 
-def _group_stats(call: Call, message: of.GroupStatsRequest) -> Message:
-    entries = []
-    for number in _group_numbers(call.bridge, message.group_id):
-        group = call.bridge.groups[number]
-        references = len(call.bridge.users.get(Group(number), ()))
-        seconds, nanoseconds = lasted(call.now - group.created)
-        counts = tuple(
-            (tally.packets, tally.bytes)
-            for tally in (group.buckets[bucket.bucket_id] for bucket in group.config.buckets)
-        )
-        entries.append(
-            of.GroupStats(number, references, group.tally.packets, group.tally.bytes, seconds, nanoseconds, counts)
-        )
-    return of.GroupStatsReply(tuple(entries))
+def _describe_group(group: GroupEntry, now: float) -> of.GroupDesc:
+    config = group.config
+    selection = config.selection_method, config.selection_param, config.selection_fields
+    return of.GroupDesc(config.group_id, config.type, config.buckets, *selection)
+
+
+def _group_stats(call: Call, message: of.GroupStatsRequest) -> None:
+    groups = _asked_groups(call.bridge, message.group_id)
+    _continue_dump(call, RestOfDump(groups, GROUPS_AT_ONCE, partial(_group_counters, call.bridge), of.GroupStatsReply))
+
+
+def _group_counters(bridge: Bridge, group: GroupEntry, now: float) -> of.GroupStats:
+    number = group.config.group_id
+    references = len(bridge.users.get(Group(number), ()))
+    seconds, nanoseconds = lasted(now - group.created)
+    tallies = [group.buckets[bucket.bucket_id] for bucket in group.config.buckets]
+    counts = tuple((tally.packets, tally.bytes) for tally in tallies)
+    return of.GroupStats(number, references, group.tally.packets, group.tally.bytes, seconds, nanoseconds, counts)
 
 
 def _group_features(call: Call, message: of.GroupFeaturesRequest) -> Message:
@@ -279,7 +279,7 @@ def _meter_features(call: Call, message: of.MeterFeaturesRequest) -> Message:
 
 HANDLERS: Handlers = {
     of.FlowStatsRequest: _flows,
-    RestOfDump: _some_flows,
+    RestOfDump: _continue_dump,
     of.AggregateRequest: _aggregate,
     of.PortStatsRequest: _port_stats,
     of.PortDescRequest: _port_desc,
