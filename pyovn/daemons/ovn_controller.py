@@ -78,7 +78,8 @@ class Agent:
         self.expiry = ExpiryWatch(process)
 
     def turn(self, now: float) -> bool:
-        before = self._activity()
+        requests_before = self.machine.activity_count
+        others_before = self._other_activity()
         if now >= self._monitor_at:
             self._monitor_at = now + LOOK_AGAIN_S
             self.machine.know(IpsecMonitor, IPSEC_MONITOR, IpsecMonitor(self._process.is_running("ovs-monitor-ipsec")))
@@ -93,22 +94,19 @@ class Agent:
         self._trim_after_burst()
         if self.machine.left:
             self._process.exit()
-        after = self._activity()
+        if self._other_activity() != others_before:
+            return True
+        if self.machine.activity_count == requests_before:
+            return False
         links = self._process.replica_links
-        if (
-            self.machine.is_resting
-            and before != after
-            and before[1:] == after[1:]
-            and min(link.due() for link in links) > now
-        ):
+        if self.machine.is_resting and min(link.due() for link in links) > now:
             # Send the acknowledgments of `nb_cfg` now, which saves an iteration of the loop.
             return any(link.turn(now) for link in links)
-        return before != after
+        return True
 
-    def _activity(self) -> tuple[object, ...]:
-        """A value that changes when other tasks get work. Only the first member concerns the open database sessions."""
-        machine = self.machine
-        return machine.activity_count, machine.switch.sent, self._southbound.reconnect.remotes, self.bridge_remote
+    def _other_activity(self) -> tuple[object, ...]:
+        """A value that changes when tasks other than the open database sessions get work."""
+        return self.machine.switch.sent, self._southbound.reconnect.remotes, self.bridge_remote
 
     def due(self) -> float:
         watched = self._monitor_at if not self.machine.is_catching_up and is_encrypted(self.machine.db) else NEVER
