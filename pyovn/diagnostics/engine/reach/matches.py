@@ -36,7 +36,6 @@ from pyovn.schemas import sb
 
 _IN_SET = re.compile(r"ip([46])\.(src|dst) == \$([A-Za-z_][\w.]*)")
 _SET = re.compile(r"([$@])([A-Za-z_][\w.]*)")
-_UDP_PORT = re.compile(r"udp\.(?:src|dst) == \d+")
 _IN_LABEL = re.compile(r"\bct_label\.(blocked|natted|skip_snat|force_snat|ecmp_reply_port)\b")
 """Matches the bits that releases up to 24.03 may keep in `ct_label`, and that later releases keep in `ct_mark`."""
 
@@ -48,15 +47,7 @@ def match_predicate(match: str) -> Predicate:
     later = list(map(_later, parts))
     if groups := optional_groups(match):
         later.append(partial(_unless_ignored, groups))
-    if any(map(_UDP_PORT.fullmatch, parts)):
-        return every([_if_some_are_udp, *later])
     return every(later if "$" in parts[0] or "@" in parts[0] else [_plain(parts[0]), *later[1:]])
-
-
-def _if_some_are_udp(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
-    """Let all packets pass, unless none is UDP. That saves parsing the DHCP flows of each VM, and splits no box."""
-    udp, _ = _plain("udp")(network, packets, boxes)
-    return (boxes, []) if udp else ([], boxes)
 
 
 def _unreadable(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
