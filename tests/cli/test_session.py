@@ -168,6 +168,12 @@ IN_BULK = {
     "NAT": ("lr-nat-add r dnat_and_snat 172.16.{0} 10.0.{0}", "lr-nat-del r dnat_and_snat 172.16.{0}"),
     "SNAT": ("lr-nat-add r snat 172.16.0.1 10.0.{0}", "lr-nat-del r snat 10.0.{0}"),
     "route": ("lr-route-add r 10.{0}.0/24 10.0.0.1", "lr-route-del r 10.{0}.0/24"),
+    "NAT match": (
+        "--match=ip4.dst==10.0.{0} lr-nat-add r snat 172.16.0.1 10.0.0.0/24",
+        "--match=ip4.dst==10.0.{0} lr-nat-del r snat 10.0.0.0/24",
+    ),
+    "route table": ("--route-table=t{0} lr-route-add r ::/0 fd00::1", "--route-table=t{0} lr-route-del r ::/0"),
+    "ECMP route": ("--ecmp lr-route-add r 0.0.0.0/0 10.0.{0}", "lr-route-del r 0.0.0.0/0 10.0.{0}"),
     "policy": ("lr-policy-add r 100 ip4.src==10.0.{0} drop", "lr-policy-del r 100 ip4.src==10.0.{0}"),
     "ACL": ("acl-add s to-lport 100 ip4.src==10.0.{0} drop", "acl-del s to-lport 100 ip4.src==10.0.{0}"),
     "QoS": ("qos-add s to-lport 100 ip4.src==10.0.{0} dscp=1", "qos-del s to-lport 100 ip4.src==10.0.{0}"),
@@ -196,6 +202,27 @@ def test_cost_of_many_commands_in_one_call_is_proportional_to_their_number(kind:
 
 
 ROUTE = "lr-route-add r 10.0.0.0/24 10.0.0.1"
+
+
+def test_route_that_becomes_a_discard_route_loses_its_port() -> None:
+    bench = Bench()
+    bench.run("ovn-nbctl", *words_of("lr-add r", "lrp-add r p 00:00:00:00:00:01 10.0.0.9/24", f"{ROUTE} p"))
+    result = bench.run("ovn-nbctl", *words_of("--may-exist lr-route-add r 10.0.0.0/24 discard", "lr-route-list r"))
+    assert result.out.split()[-3:] == ["10.0.0.0/24", "discard", "dst-ip"]
+
+
+def test_empty_match_deletes_only_the_nat_rule_without_a_match() -> None:
+    bench = Bench()
+    addition = "lr-nat-add r snat 172.16.0.1 10.0.0.0/24"
+    bench.run("ovn-nbctl", *words_of("lr-add r", addition, f"--match=tcp {addition}"))
+    bench.run("ovn-nbctl", *words_of("--match= lr-nat-del r snat 10.0.0.0/24"))
+    assert bench.run("ovn-nbctl", "--bare", "--columns=match", "list", "NAT").out == "tcp\n"
+
+
+def test_match_without_a_type_deletes_no_nat_rule() -> None:
+    bench = Bench()
+    bench.run("ovn-nbctl", *words_of("lr-add r", "lr-nat-add r snat 172.16.0.1 10.0.0.0/24"))
+    assert bench.run("ovn-nbctl", "--match=tcp", "lr-nat-del", "r") == (1, "", "ovn-nbctl: --match needs a TYPE\n")
 
 
 @pytest.mark.parametrize(

@@ -50,11 +50,13 @@ def is_stateless(options: dict[str, str]) -> bool:
     return options.get("stateless") == "true"
 
 
-def keys_of(nat: Row) -> list[tuple[str | bool, str]]:
-    """A NAT rule is found by its type and the address that names it, and by its state and external address."""
+def keys_of(nat: Row) -> list[tuple[str | bool, ...]]:
+    """A NAT rule is found by its type and the address that names it, alone or with its match. It is also found by its
+    state and external address.
+    """
     external = address_in(nat, "external_ip")
     name = external if nat["type"] != "snat" else address_in(nat, "logical_ip")
-    return [(nat["type"], name), (is_stateless(nat["options"]), external)]
+    return [(nat["type"], name), (nat["type"], name, nat["match"]), (is_stateless(nat["options"]), external)]
 
 
 RULES = Children("nat", "NAT", COLUMNS, keys_of)
@@ -216,7 +218,9 @@ def settle(nb: Rows, router: Row, columns: dict[str, Any], *, may_exist: bool) -
     own, other = ("logical_ip", "external_ip") if columns["type"] == "snat" else ("external_ip", "logical_ip")
     gateways = nb.children(router, PORTS, "gateway")
     port = columns.get("gateway_port") or implied_gateway(gateways, columns["external_ip"])
-    same_name = columns["type"], columns[own]
+    same_name: tuple[str, ...] = columns["type"], columns[own]
+    if not may_exist:
+        same_name += (columns.get("match", ""),)
     other_state = not is_stateless(columns["options"]), columns["external_ip"]
     for nat in nb.children(router, RULES, same_name, other_state):
         ips = {name: address_in(nat, name) for name in (own, other)}
@@ -279,8 +283,10 @@ def lr_nat_del(
     if_exists: bool = False,
     match: str | None = None,
 ) -> None:
-    """Remove NAT rules of ROUTER: all, those of a type, or one."""
+    """Remove NAT rules of ROUTER: all, or those that agree with every argument, including --match."""
     row = router_of(nb, router)
+    if not kind and match is not None:
+        raise CommandError("--match needs a TYPE")
     if not kind:
         row["nat"] = []
         return
@@ -293,13 +299,15 @@ def lr_nat_del(
     port = router_port_of(nb, gateway_port) if gateway_port else None
     if address is None:
         named = [nat for nat in nb.rows("NAT", row["nat"], *COLUMNS) if nat["type"] == kind]
-    else:
+    elif match is None:
         named = nb.children(row, RULES, (kind, address))
+    else:
+        named = nb.children(row, RULES, (kind, address, match))
     doomed = []
     for nat in named:
         if port is not None and nat["gateway_port"] != port.uuid:
             continue
-        if address is None or nat["match"] == (match or ""):
+        if match in (None, nat["match"]):
             doomed.append(nat.uuid)
     if doomed:
         row.remove("nat", doomed)

@@ -23,7 +23,19 @@ TABLE = "Logical_Router_Static_Route"
 COLUMNS = ("ip_prefix", "nexthop", "policy", "output_port", "route_table", "options", "external_ids", "bfd")
 DISCARD = "discard"
 LEARNED = "ic-learned-route"
-BY_PREFIX = Children("static_routes", TABLE, COLUMNS, lambda route: [normal_prefix(route["ip_prefix"])])
+
+
+def hop_of(route: Row) -> str:
+    return normal_prefix(route["nexthop"]) or str(route["nexthop"])
+
+
+def keys_of(route: Row) -> list[tuple[str | None, ...]]:
+    """A route is found by its route table and prefix, alone or with its next hop."""
+    destination = route["route_table"], normal_prefix(route["ip_prefix"])
+    return [destination, (*destination, hop_of(route))]
+
+
+ROUTES = Children("static_routes", TABLE, COLUMNS, keys_of)
 
 
 def prefix_of(text: str) -> str:
@@ -104,15 +116,11 @@ def lr_route_add(
         if bfd is True and not outport:
             raise CommandError("insert entry in the BFD table failed")
         columns["bfd"] = session_of(nb, row, hop, outport, bfd).uuid
-    existing = same_routes(nb, row, canonical_prefix, (route_policy, route_table or ""))
+    destination = route_table or "", canonical_prefix
+    keys = [(*destination, hop), (*destination, DISCARD)] if several else [destination]
+    existing = [route for route in nb.children(row, ROUTES, *keys) if (route["policy"] or "dst-ip") == route_policy]
     if not settle(existing, columns, route_policy, several=several, may_exist=may_exist):
         row.insert("static_routes", [nb.new(TABLE, **columns).uuid])
-
-
-def same_routes(nb: Rows, router: Row, prefix: str, wanted: tuple[str, str]) -> list[Row]:
-    """The router's routes with this prefix, policy and route table."""
-    routes = nb.children(router, BY_PREFIX, prefix)
-    return [route for route in routes if (route["policy"] or "dst-ip", route["route_table"]) == wanted]
 
 
 def settle(existing: list[Row], columns: dict[str, Any], policy: str, *, several: bool, may_exist: bool) -> bool:
@@ -138,8 +146,11 @@ def settle(existing: list[Row], columns: dict[str, Any], policy: str, *, several
             "Use option --ecmp to allow this for ECMP routing."
         )
     for column in ("ip_prefix", "nexthop", "output_port", "policy", "bfd"):
-        if column in columns or column == "output_port":
-            existing[0][column] = columns.get(column)
+        if column in columns:
+            existing[0][column] = columns[column]
+    if columns["nexthop"] == DISCARD:
+        # ovn-northd ignores a discard route that has an output port.
+        existing[0]["output_port"] = None
     return True
 
 
@@ -167,15 +178,15 @@ def lr_route_del(
         tests.append(lambda route: (route["policy"] or "dst-ip") == route_policy)
     canonical_prefix = prefix_of(prefix) if prefix else None
     hop = nexthop_of(nb, nexthop, port)[0] if nexthop else None
-    if hop is not None:
-        tests.append(lambda route: (normal_prefix(route["nexthop"]) or route["nexthop"]) == hop)
     if port:
         tests.append(lambda route: route["output_port"] == port)
-    tests.append(lambda route: route["route_table"] == (route_table or ""))
+    table = route_table or ""
     if canonical_prefix is None:
-        routes = nb.rows(TABLE, row["static_routes"], *COLUMNS)
+        routes = [route for route in nb.rows(TABLE, row["static_routes"], *COLUMNS) if route["route_table"] == table]
+    elif hop is None:
+        routes = nb.children(row, ROUTES, (table, canonical_prefix))
     else:
-        routes = nb.children(row, BY_PREFIX, canonical_prefix)
+        routes = nb.children(row, ROUTES, (table, canonical_prefix, hop))
     doomed = [route for route in routes if all(test(route) for test in tests)]
     if doomed:
         drop_unused(nb, doomed)
@@ -233,7 +244,6 @@ def tables_text(routes: list[Row]) -> str:
 
 
 def route_line(route: Row, is_ecmp: bool) -> str:
-    hop = normal_prefix(route["nexthop"]) or route["nexthop"]
     words = [route["policy"] or "dst-ip"]
     if route["output_port"]:
         words.append(route["output_port"])
@@ -245,4 +255,4 @@ def route_line(route: Row, is_ecmp: bool) -> str:
         words.append("ecmp-symmetric-reply")
     if route["bfd"]:
         words.append("bfd")
-    return f"{normal_prefix(route['ip_prefix']) or route['ip_prefix']:>25} {hop:>25} {' '.join(words)}\n"
+    return f"{normal_prefix(route['ip_prefix']) or route['ip_prefix']:>25} {hop_of(route):>25} {' '.join(words)}\n"
