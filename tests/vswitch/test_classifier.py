@@ -154,13 +154,13 @@ WITHIN = [("", 4), ("ip", 3), ("tcp", 2), ("tcp,tcp_dst=80", 1), ("udp", 0), ("i
 @pytest.mark.parametrize(("match", "count"), WITHIN)
 def test_loose_match_selects_flows_that_are_at_least_as_specific(match: str, count: int) -> None:
     made = table(rule("tcp,tcp_dst=80", 1), rule("tcp", 1), rule("ip", 1), rule("arp", 1))
-    assert len(list(filter(None, classifier.within(made, parse_match(match))))) == count
+    assert sum(map(len, classifier.within(made, parse_match(match)))) == count
 
 
 @pytest.mark.parametrize(("match", "count"), [("ip,ip_dst=10.0.0.0/24", 256), ("tcp,ip_dst=10.0.1.7", 1), ("udp", 0)])
 def test_loose_match_selects_by_value_among_flows_with_more_masks(match, count):
     made = table(*(rule(f"tcp,tcp_dst=80,ip_dst=10.0.{n // 256}.{n % 256}", 1) for n in range(300)))
-    assert len(list(filter(None, classifier.within(made, parse_match(match))))) == count
+    assert sum(map(len, classifier.within(made, parse_match(match)))) == count
 
 
 def test_loose_match_with_the_masks_of_its_flows_costs_the_same_in_any_table():
@@ -169,17 +169,32 @@ def test_loose_match_with_the_masks_of_its_flows_costs_the_same_in_any_table():
         wanted = parse_match("ip,ip_dst=10.0.0.7")
         found = []
         lines = lines_run(lambda: found.extend(classifier.within(made, wanted)))
-        assert [each.match for each in found if each] == [wanted]
+        assert [each.match for some in found for each in some] == [wanted]
         return lines, len(found)
 
     assert cost(200) == cost(20)
 
 
-def test_overlapping_matches_are_detected() -> None:
-    web = parse_match("tcp,tcp_dst=80")
-    udp = parse_match("udp")
-    assert all(classifier.overlap(each, parse_match("ip,ip_src=10.0.0.1")) for each in (web, udp))
-    assert not any(classifier.overlap(each, parse_match("tcp,tcp_dst=81")) for each in (web, udp))
+OVERLAPS = [
+    ("ip,ip_src=10.0.0.1", 1, 3),
+    ("ip,ip_src=10.0.0.1", 2, 0),
+    ("tcp,tcp_dst=81", 1, 1),
+    ("tcp,tcp_dst=81,ip_dst=10.0.0.0/8", 1, 1),
+    ("tcp,tcp_dst=81,ip_dst=10.0.2.7", 1, 0),
+    ("arp", 1, 0),
+]
+
+
+@pytest.mark.parametrize(("match", "priority", "count"), OVERLAPS)
+def test_overlapping_flows_have_the_same_priority_and_share_a_packet(match: str, priority: int, count: int) -> None:
+    made = table(rule("tcp,tcp_dst=80", 1), rule("udp", 1), rule("udp", 3), rule("ip,ip_dst=10.0.1.0/24", 1))
+    assert sum(map(len, classifier.overlapping(made, parse_match(match), priority))) == count
+
+
+def test_loose_match_returns_the_many_flows_of_one_key_in_short_lists() -> None:
+    made = table(*(rule("tcp", priority) for priority in range(100)))
+    for match in ("tcp", "ip"):
+        assert [len(some) for some in classifier.within(made, parse_match(match))] == [32, 32, 32, 4]
 
 
 SLOTS = (slot.METADATA, slot.ETH_DST, slot.NW_SRC, slot.TP_DST)

@@ -76,7 +76,7 @@ GROUP = of.GroupMod(of.GroupCommand.ADD, 1, of.GroupType.ALL, (of.Bucket((Output
 CHANGES = {
     "replacing": TO_C,
     "deleting and adding": [DELETE_ALL, *TO_C],
-    "modifying": [FlowMod(command=FlowCommand.MODIFY, actions=(Output(3),))],
+    "modifying twice": [FlowMod(command=FlowCommand.MODIFY, actions=actions) for actions in ((), (Output(3),))],
     "replacing twice": [*map(parse_rule, flows("drop")), *TO_C],
     "with a new group": [GROUP, *map(parse_rule, flows("group:1"))],
 }

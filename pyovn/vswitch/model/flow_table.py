@@ -64,7 +64,8 @@ def to_evict(table: OpenFlowTable, may_go: Callable[[Rule], bool]) -> Rule | Non
     if not (table.may_evict or table.settings.evicts):
         return None
     groups: dict[tuple[int, ...], list[Rule]] = {}
-    for rule in filter(None, within(table, Match())):
+    every_flow = [rule for rules in within(table, Match()) for rule in rules]
+    for rule in every_flow:
         if rule.expires != NEVER and may_go(rule):
             key = tuple(rule.match.get(bits.field)[0] & bits.mask for bits in table.settings.groups)
             groups.setdefault(key, []).append(rule)

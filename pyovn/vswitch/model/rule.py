@@ -9,11 +9,11 @@ from pyovn.core.machine import NEVER
 from pyovn.openflow import ports
 from pyovn.openflow.action import (
     DELETE_LEARNED,
-    Action,
     Actions,
     Clone,
     Conjunction,
     Controller,
+    Ct,
     Enqueue,
     Group,
     Learn,
@@ -132,15 +132,29 @@ _USING = frozenset((Group, Meter, Learn, WriteActions, Clone))
 
 def leads_to(actions: Actions, out_port: int, out_group: int) -> bool:
     """Whether actions output to this port and group; NONE and ANY_GROUP match all."""
-    if out_port != ports.NONE and out_port not in map(_port_of, nested(actions)):
+    if out_port != ports.NONE and not _outputs_to(actions, out_port):
         return False
     return out_group == ANY_GROUP or Group(out_group) in uses_of(actions)
 
 
-def _port_of(action: Action) -> int:
-    if isinstance(action, Output | OutputTruncated | Enqueue):
-        return action.port
-    return ports.CONTROLLER if isinstance(action, Controller) else ports.NONE
+def leading_to(rules: list[Rule], out_port: int, out_group: int) -> list[Rule]:
+    """The flows whose actions output to this port and group."""
+    if out_port == ports.NONE and out_group == ANY_GROUP:
+        return rules
+    return [rule for rule in rules if leads_to(rule.actions, out_port, out_group)]
+
+
+def _outputs_to(actions: Actions, port: int) -> bool:
+    for action in actions:
+        if isinstance(action, (Output, OutputTruncated, Enqueue)):
+            if action.port == port:
+                return True
+        elif isinstance(action, Controller):
+            if port == ports.CONTROLLER:
+                return True
+        elif isinstance(action, (WriteActions, Clone, Ct)) and _outputs_to(action.actions, port):
+            return True
+    return False
 
 
 class FlowChange(NamedTuple):

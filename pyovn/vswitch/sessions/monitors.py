@@ -18,7 +18,7 @@ from pyovn.openflow import ports
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import ALL_TABLES, ANY_GROUP
 from pyovn.openflow.versions import OF14
-from pyovn.vswitch.model.rule import FlowChange, Rule, leads_to
+from pyovn.vswitch.model.rule import FlowChange, Rule, leading_to, leads_to
 from pyovn.vswitch.sessions.session import Call, Handlers, Session
 from pyovn.vswitch.tables.flow_mods import is_within, select
 
@@ -57,8 +57,8 @@ def _request(call: Call, message: of.FlowMonitorRequest) -> Steps:
 def _find_initial(call: Call, monitor: of.FlowMonitor, found: dict[Rule, int]) -> Steps:
     if not monitor.flags & of.MonitorFlag.INITIAL:
         return
-    for rule in select(call.bridge, monitor.match, monitor.table):
-        if rule is not None and leads_to(rule.actions, monitor.out_port, monitor.out_group):
+    for rules in select(call.bridge, monitor.match, monitor.table):
+        for rule in leading_to(rules, monitor.out_port, monitor.out_group):
             found[rule] = monitor.flags
         yield
 

@@ -26,8 +26,8 @@ def _change(call: Call, message: of.TlvTableMod) -> Steps:
             table.pop(mapping.index, None)
     removed = bridge.tlv.keys() - table.keys()
     if removed:
-        for rule in select(bridge, Match(), of.ALL_TABLES):
-            if rule is not None and any(index in removed for index, _ in options_of(rule.match, rule.actions)):
+        for rules in select(bridge, Match(), of.ALL_TABLES):
+            if any(index in removed for rule in rules for index, _ in options_of(rule.match, rule.actions)):
                 raise OpenFlowError(
                     Fault.NXTTMFC_INVALID_TLV_DEL, "the Geneve option cannot be unmapped, because a flow uses it"
                 )

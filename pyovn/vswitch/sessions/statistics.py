@@ -19,7 +19,7 @@ from pyovn.openflow.messages.queues import ALL_QUEUES
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
 from pyovn.vswitch.model.bridge import Bridge, GroupEntry
 from pyovn.vswitch.model.port import BridgePort
-from pyovn.vswitch.model.rule import Rule, leads_to
+from pyovn.vswitch.model.rule import Rule, leading_to
 from pyovn.vswitch.sampling.ipfix import WHOLE_BRIDGE, Exporter
 from pyovn.vswitch.sessions.descriptions import asked_ports, describe_port, lasted
 from pyovn.vswitch.sessions.session import Call, Handlers
@@ -31,22 +31,13 @@ METERS_READ = counter("dpif_meter_get")
 FLOWS_AT_ONCE = 100
 GROUPS_AT_ONCE = 200
 """The numbers of entries that a dump sends between two pauses."""
-FLOWS_A_STEP = 32
-"""The number of flows that are selected between two pauses."""
 
 NOT_COUNTED = (1 << 64) - 1
 
 
-def _selected(bridge: Bridge, message: of.FlowStatsRequest | of.AggregateRequest) -> Iterator[Rule | None]:
-    rules = select(bridge, message.match, message.table, cookie=(message.cookie, message.cookie_mask))
-    if (message.out_port, message.out_group) == (ports.NONE, ANY_GROUP):
-        return rules
-    return _leading_to(rules, message.out_port, message.out_group)
-
-
-def _leading_to(rules: Iterator[Rule | None], out_port: int, out_group: int) -> Iterator[Rule | None]:
-    for rule in rules:
-        yield rule if rule and leads_to(rule.actions, out_port, out_group) else None
+def _selected(bridge: Bridge, message: of.FlowStatsRequest | of.AggregateRequest) -> Iterator[list[Rule]]:
+    for rules in select(bridge, message.match, message.table, cookie=(message.cookie, message.cookie_mask)):
+        yield leading_to(rules, message.out_port, message.out_group)
 
 
 class RestOfDump(Message, frozen=True):
@@ -75,14 +66,13 @@ def _flows(call: Call, message: of.FlowStatsRequest) -> Steps:
     _continue_dump(call, RestOfDump(rules, FLOWS_AT_ONCE, flow_stats, reply))
 
 
-def sort_rules(selected: Iterator[Rule | None], rules: deque[Rule]) -> Steps:
+def sort_rules(selected: Iterator[list[Rule]], rules: deque[Rule]) -> Steps:
     """Append the selected flows to `rules`, by table and then by descending priority."""
     by_table_and_priority: defaultdict[tuple[int, int], list[Rule]] = defaultdict(list)
-    for count, rule in enumerate(selected, 1):
-        if rule is not None:
+    for some in selected:
+        for rule in some:
             by_table_and_priority[rule.table, -rule.priority].append(rule)
-        if rule is None or count % FLOWS_A_STEP == 0:
-            yield
+        yield
     for key in sorted(by_table_and_priority):
         rules += by_table_and_priority.pop(key)
         yield
@@ -112,13 +102,12 @@ def flow_stats(rule: Rule, now: float) -> of.FlowStats:
 
 def _aggregate(call: Call, message: of.AggregateRequest) -> Steps:
     packets = length = flows = 0
-    for count, rule in enumerate(_selected(call.bridge, message), 1):
-        if rule is not None:
-            packets = packets + rule.packets
-            length = length + rule.bytes
-            flows = flows + 1
-        if rule is None or count % FLOWS_A_STEP == 0:
-            yield
+    for rules in _selected(call.bridge, message):
+        flows += len(rules)
+        for rule in rules:
+            packets += rule.packets
+            length += rule.bytes
+        yield
     call.reply(of.AggregateReply(packets, length, flows, message.is_plain))
 
 

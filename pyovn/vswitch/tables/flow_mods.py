@@ -18,7 +18,7 @@ from pyovn.vswitch.model.bridge import TABLES, Bridge, table_of
 from pyovn.vswitch.model.flow_table import TableSettings, to_evict
 from pyovn.vswitch.model.frozen_state import is_header
 from pyovn.vswitch.model.ofproto import Ofproto, has_few_megaflows
-from pyovn.vswitch.model.rule import FlowChange, Rule, Use, leads_to, uses_of
+from pyovn.vswitch.model.rule import FlowChange, Rule, Use, leading_to, uses_of
 from pyovn.vswitch.tables.transaction import Transaction
 
 # Plain integers, because operations on a flag enum are too slow to run for each flow.
@@ -45,10 +45,7 @@ def flow_mod(transaction: Transaction, command: FlowMod) -> Steps:
             yield from _refuse_overlap(transaction, command)
         _add(transaction, command)
     elif command.command in (FlowCommand.DELETE, FlowCommand.DELETE_STRICT):
-        for rule in _matching_flows(transaction, command):
-            if rule is not None and leads_to(rule.actions, command.out_port, command.out_group):
-                remove_flow(transaction, rule, RemovedReason.DELETE)
-            yield
+        yield from _delete_all(transaction, command)
     else:
         yield from _modify_all(transaction, command)
 
@@ -87,10 +84,10 @@ def checked_uses(transaction: Transaction, actions: Actions) -> tuple[Use, ...]:
 
 
 def _refuse_overlap(transaction: Transaction, command: FlowMod) -> Steps:
-    for rule in select(transaction.bridge, Match(), command.table):
-        if rule is not None and rule.priority == command.priority and transaction.has(rule):
-            if classifier.overlap(rule.match, command.match):
-                raise OpenFlowError(Fault.OFPFMFC_OVERLAP, "the flow overlaps another flow with the same priority")
+    table = table_of(transaction.bridge, command.table)
+    for rules in classifier.overlapping(table, command.match, command.priority):
+        if any(map(transaction.has, rules)):
+            raise OpenFlowError(Fault.OFPFMFC_OVERLAP, "the flow overlaps another flow with the same priority")
         yield
 
 
@@ -153,12 +150,20 @@ def configure_table(ofproto: Ofproto, bridge: Bridge, number: int, settings: Tab
     finish(transaction.run())
 
 
+def _delete_all(transaction: Transaction, command: FlowMod) -> Steps:
+    for rules in _matching_flows(transaction, command):
+        for rule in leading_to(rules, command.out_port, command.out_group):
+            if transaction.has(rule):
+                remove_flow(transaction, rule, RemovedReason.DELETE)
+                yield
+        yield
+
+
 def _modify_all(transaction: Transaction, command: FlowMod) -> Steps:
     """Modify the matching flows. If there are none, add the flow, provided that the command allows it."""
     matched: list[Rule] = []
-    for rule in _matching_flows(transaction, command):
-        if rule is not None:
-            matched.append(rule)
+    for rules in _matching_flows(transaction, command):
+        matched += filter(transaction.has, rules)
         yield
 
     if not matched and command.may_add and not command.cookie_mask:
@@ -197,35 +202,33 @@ def remove_flow(transaction: Transaction, rule: Rule, reason: RemovedReason) -> 
         transaction.journal.append(FlowChange(FlowEvent.DELETED, rule, reason))
 
 
-def _matching_flows(transaction: Transaction, command: FlowMod) -> Iterator[Rule | None]:
+def _matching_flows(transaction: Transaction, command: FlowMod) -> Iterator[list[Rule]]:
     """The flows that a modify or delete command matches; see `select`."""
     is_strict = command.command in (FlowCommand.MODIFY_STRICT, FlowCommand.DELETE_STRICT)
     priority = command.priority if is_strict else None
     cookie = (command.cookie, command.cookie_mask)
-    for rule in select(transaction.bridge, command.match, command.table, priority=priority, cookie=cookie):
-        yield rule if rule is not None and transaction.has(rule) else None
+    return select(transaction.bridge, command.match, command.table, priority=priority, cookie=cookie)
 
 
 def select(
     bridge: Bridge, match: Match, table: int, *, priority: int | None = None, cookie: tuple[int, int] = (0, 0)
-) -> Iterator[Rule | None]:
+) -> Iterator[list[Rule]]:
     """The flows of one table or of all tables, visible or not.
 
     With `priority`, only flows with exactly this match and priority are selected; otherwise all flows that are at least
-    as specific. Yields None for each examined flow that is not selected, so that the caller can pause.
+    as specific. They come in short lists, which may be empty, so that the caller can pause after each.
     """
     if priority is None and _ETHERNET in match.terms:
         other_terms = tuple(term for term in match.terms if term != _ETHERNET)
-        for rule in select(bridge, Match(other_terms), table, cookie=cookie):
-            yield rule if rule and _implies_ethernet(rule.match) else None
+        for rules in select(bridge, Match(other_terms), table, cookie=cookie):
+            yield [rule for rule in rules if _implies_ethernet(rule.match)]
         return
 
     cookie_value, cookie_mask = cookie
     if priority is None and cookie_mask == _WHOLE_COOKIE:
         # The index of cookies saves a scan of the tables.
-        for rule in tuple(bridge.by_cookie.get(cookie_value, ())):
-            is_selected = table in (ALL_TABLES, rule.table) and is_within(rule.match, match)
-            yield rule if is_selected else None
+        for rules in classifier.in_steps(list(bridge.by_cookie.get(cookie_value, ()))):
+            yield [rule for rule in rules if table in (ALL_TABLES, rule.table) and is_within(rule.match, match)]
         return
 
     if table == ALL_TABLES:
@@ -236,14 +239,13 @@ def select(
         return
 
     for number in numbers:
-        candidates: Iterable[Rule | None]
+        candidates: Iterable[list[Rule]]
         if priority is None:
             candidates = classifier.within(bridge.tables[number], match)
         else:
-            candidates = classifier.find(bridge.tables[number], match, priority)
-        for rule in candidates:
-            has_cookie = rule is not None and (rule.cookie ^ cookie_value) & cookie_mask == 0
-            yield rule if has_cookie else None
+            candidates = [classifier.find(bridge.tables[number], match, priority)]
+        for rules in candidates:
+            yield [rule for rule in rules if (rule.cookie ^ cookie_value) & cookie_mask == 0] if cookie_mask else rules
 
 
 def _implies_ethernet(match: Match) -> bool:
