@@ -251,6 +251,8 @@ AS_UPSTREAM: dict[str, Callable[..., Any]] = {
     "rule_matches.RuleMatch.applied_to": lambda self, flow: flow,
     "rule_matches.RuleMatch.is_rewritten": False,
     "southbound.ports.enforced": lambda security: security,
+    # It can send a port's BFD packets through another port in the same subnet.
+    "router.connected.sent_by": lambda port, match: match,
     # It does not announce IPv6 addresses of NAT rules.
     "southbound.nat_addresses.belongs": lambda db, rule, port: not rule.external.is_ipv6 and belongs(db, rule, port),
 }

@@ -88,7 +88,15 @@ def route_flows(db: Engine, port: RouterPort, match: str, priority: int, set_hop
     yield Flow(ROUTING, priority, match, f"ip.ttl--; {actions}", hint=hint)
     if is_run(db, port.name):
         # Do not decrement the TTL of BFD packets, because the receiver requires TTL 255 (RFC 5881 5).
-        yield Flow(ROUTING, priority + 1, f"{match} && udp.dst == {PORT}", actions, hint=hint)
+        yield Flow(ROUTING, priority + 1, f"{sent_by(port, match)} && udp.dst == {PORT}", actions, hint=hint)
+
+
+def sent_by(port: RouterPort, match: str) -> str:
+    """Restrict a route's match to the packets of a port's own BFD sessions, because another port of the router can be
+    in the same subnet.
+    """
+    inport = f"inport == {port.json}"
+    return match if match.startswith(inport) else f"{match} && {inport}"
 
 
 def network_numbers(db: Engine, port: RouterPort) -> Iterator[Flow]:

@@ -107,9 +107,8 @@ def test_incoming_bfd_packets_go_to_ovn_controller_and_outgoing_ones_keep_their_
     found = rows()
     check_among(found, Stage.LR_IN_IP_INPUT, "110 ip4.dst == 172.16.0.1 && udp.dst == 3784 -> handle_bfd_msg(); ")
     to = f'reg0 = ip4.dst; reg5 = 172.16.0.1; eth.src = {MAC}; outport = "out"; flags.loopback = 1; reg9[9] = 1; next;'
-    check_among(
-        found, Stage.LR_IN_IP_ROUTING, f"199 ip4.dst == 172.16.0.0/24 && udp.dst == 3784 -> reg8[0..15] = 0; {to}"
-    )
+    own = 'ip4.dst == 172.16.0.0/24 && inport == "out" && udp.dst == 3784'
+    check_among(found, Stage.LR_IN_IP_ROUTING, f"199 {own} -> reg8[0..15] = 0; {to}")
 
 
 def test_bfd_row_names_the_chassis_that_has_bound_its_gateway_port() -> None:
