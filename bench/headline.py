@@ -89,7 +89,10 @@ def options() -> argparse.Namespace:
 
 def run_round(table: Table, command: str, directory: Path, log: Path) -> Any:
     """Run a benchmark once, and return its JSON. pyovn and its peers take turns within a round."""
-    words = [sys.executable if word == "python" else word for word in shlex.split(command)]
+    words = shlex.split(command)
+    if "python" in words:
+        # Only the first is the interpreter. A later one can be the name of a datapath.
+        words[words.index("python")] = sys.executable
     words += (word.format(directory=directory) for word in table.plumbing.split())
     try:
         with log.open("w") as output:
