@@ -149,7 +149,7 @@ def settle(existing: list[Row], columns: dict[str, Any], policy: str, *, several
         if column in columns:
             existing[0][column] = columns[column]
     if columns["nexthop"] == DISCARD:
-        # ovn-northd ignores a discard route that has an output port.
+        # `check_discard` allows no output port, so the old one must not stay.
         existing[0]["output_port"] = None
     return True
 
