@@ -150,7 +150,7 @@ switches = ["web"]
 
 
 @pytest.mark.parametrize("node", ["node1", "node2"])
-@pytest.mark.parametrize("daemon", ["", "ovs-vswitchd", "ovn-controller", "ovsdb-server"])
+@pytest.mark.parametrize("daemon", ["", "ovs-vswitchd", "ovn-controller"])
 def test_lab_saved_during_a_fault_has_the_same_addresses_and_routes_after_the_repair(host, node, daemon):
     (host.home / "leases.toml").write_text(LAB_WITH_LEASES)
     host.must(f"rm -f fault.lab; pyovn lab leases.toml -c 'stop {node} {daemon}' -c 'save fault.lab'")

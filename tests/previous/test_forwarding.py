@@ -3,6 +3,7 @@
 import json
 import re
 from collections import Counter
+from uuid import NAMESPACE_URL, uuid5
 
 import pytest
 
@@ -61,16 +62,32 @@ def state_of(host, network):
     (shown,) = outputs(host, network, ["show"])
     hosts = dict(re.findall(r"^host ([^\s:]+)[^:]*: (.*)", shown, re.MULTILINE))
     vms = [vm.split()[0] for listed in hosts.values() if listed != "no VMs" for vm in listed.split(", ")]
-    dumps = ["ovsdb-client dump -f json unix:/var/run/ovn/ovnsb_db.sock"]
+    databases = [f"ovsdb-client dump -f json unix:/var/run/ovn/ovn{name}_db.sock" for name in ("nb", "sb")]
+    dumps = []
     for name in sorted(name for name, listed in hosts.items() if listed != "no VMs"):
         dumps += [f"{name} ovs-ofctl -O OpenFlow15 --no-stats dump-{kind} br-int" for kind in ("flows", "groups")]
     starts = [*(f"{vm} true" for vm in vms), "wait 30"]
-    southbound, *tables = outputs(host, network, starts + dumps)[len(starts) :]
+    northbound, southbound, *tables = outputs(host, network, starts + databases + dumps)[len(starts) :]
 
     flows = Counter()
-    for command, flow_dump, group_dump in zip(dumps[1::2], tables[::2], tables[1::2], strict=True):
+    for command, flow_dump, group_dump in zip(dumps[::2], tables[::2], tables[1::2], strict=True):
         flows.update(f"{command.split()[0]} {line}" for line in lines_of(flow_dump, group_dump))
-    return rows_in(southbound), flows
+    return rows_in(without_northbound_uuids(southbound, northbound)), flows
+
+
+def without_northbound_uuids(southbound, northbound):
+    """Replace each northbound UUID, also as the prefix in a `stage-hint`, by one that follows from the row's contents.
+
+    A lab that builds its network draws other UUIDs in each release.
+    """
+    for table in map(json.loads, northbound.splitlines()):
+        for values in table["data"]:
+            row = dict(zip(table["headings"], values))
+            _, uuid = row.pop("_uuid")
+            contents = row.get("name") or UUID.sub("", str(row))
+            lasting = str(uuid5(NAMESPACE_URL, f"{table['caption']} {contents}"))
+            southbound = southbound.replace(uuid, lasting).replace(f'"{uuid[:8]}"', f'"{lasting[:8]}"')
+    return southbound
 
 
 def lines_of(flow_dump, group_dump):

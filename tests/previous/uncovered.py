@@ -19,6 +19,7 @@ PROGRAMS = {
 
 NAMES = {
     r"pyovn check (must|never)|pyovn why shop": "the help lists it like a command, but it is an example of input",
+    r"pyovn manual( --path)?": "it needs the site that `make docs` builds",
     r"pyovn lab --(real|yes)": "it starts the daemons of several hosts",
     r"pyovn \w+ --(nb|sb|sample|no-leader-only|timeout|private-key|certificate|ca-cert|ssl-[\w-]+)": (
         "all commands share one parser for it, which tests/commands/test_sources.py tests"

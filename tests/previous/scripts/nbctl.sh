@@ -59,3 +59,10 @@ uuid DHCP_Options cidr=10.0.2.0/24 >row
 ovn-nbctl dhcp-options-set-options $(<row) lease_time=60 -- dhcp-options-get-options $(<row) \
     -- lsp-set-dhcpv4-options db1 $(<row) -- lsp-get-dhcpv4-options db1 -- lsp-set-dhcpv6-options db1 \
     -- lsp-get-dhcpv6-options db1 -- dhcp-options-del $(<row)
+
+# apply and export (since 26.3.13)
+printf '[switch.applied]\nsubnet = "10.0.77.0/24"\n' >applied.toml
+pyovn apply --diff --json applied.toml  # 1
+pyovn apply --yes --adopt --preview --check=policy.txt --outside=outside.toml --well-behaved --wait applied.toml
+pyovn apply --diff applied.toml
+pyovn export --yaml
