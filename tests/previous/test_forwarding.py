@@ -72,7 +72,19 @@ def state_of(host, network):
     flows = Counter()
     for command, flow_dump, group_dump in zip(dumps[::2], tables[::2], tables[1::2], strict=True):
         flows.update(f"{command.split()[0]} {line}" for line in lines_of(flow_dump, group_dump))
-    return rows_in(without_northbound_uuids(southbound, northbound)), flows
+    is_built_by_lab = "--nb" not in network
+    if is_built_by_lab:
+        southbound = without_northbound_uuids(southbound, northbound)
+    return rows_in(southbound), flows
+
+
+def dumped_rows(dump):
+    """The table, the UUID and the other columns of each row that `ovsdb-client dump -f json` has printed."""
+    for table in map(json.loads, dump.splitlines()):
+        for values in table["data"]:
+            row = dict(zip(table["headings"], values))
+            _, uuid = row.pop("_uuid")
+            yield table["caption"], uuid, row
 
 
 def without_northbound_uuids(southbound, northbound):
@@ -80,13 +92,10 @@ def without_northbound_uuids(southbound, northbound):
 
     A lab that builds its network draws other UUIDs in each release.
     """
-    for table in map(json.loads, northbound.splitlines()):
-        for values in table["data"]:
-            row = dict(zip(table["headings"], values))
-            _, uuid = row.pop("_uuid")
-            contents = row.get("name") or UUID.sub("", str(row))
-            lasting = str(uuid5(NAMESPACE_URL, f"{table['caption']} {contents}"))
-            southbound = southbound.replace(uuid, lasting).replace(f'"{uuid[:8]}"', f'"{lasting[:8]}"')
+    for table, uuid, row in dumped_rows(northbound):
+        contents = row.get("name") or UUID.sub("", str(row))
+        lasting = str(uuid5(NAMESPACE_URL, f"{table} {contents}"))
+        southbound = southbound.replace(uuid, lasting).replace(f'"{uuid[:8]}"', f'"{lasting[:8]}"')
     return southbound
 
 
@@ -101,13 +110,10 @@ def rows_in(dump):
     """Each row as text. A reference is shown as the contents of its row, because the UUIDs may differ."""
     ignored = {"Logical_Flow": {"external_ids": [SOURCE_LINE]}} | ANNOUNCED_KEYS.get(old_version(), {})
     rows = {}
-    for table in map(json.loads, dump.splitlines()):
-        for values in table["data"]:
-            row = dict(zip(table["headings"], values))
-            _, uuid = row.pop("_uuid")
-            for column, keys in ignored.get(table["caption"].removesuffix(" table"), {}).items():
-                row[column] = [pair for pair in row[column][1] if pair[0] not in keys]
-            rows[uuid] = table["caption"], row
+    for table, uuid, row in dumped_rows(dump):
+        for column, keys in ignored.get(table.removesuffix(" table"), {}).items():
+            row[column] = [pair for pair in row[column][1] if pair[0] not in keys]
+        rows[uuid] = table, row
 
     def text_of(value, depth):
         match value:
