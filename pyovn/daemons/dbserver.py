@@ -360,8 +360,9 @@ class DatabaseServer:
         # This is the first task, so the others read no rows that are not on disk.
         self.server.sync_commits()
         for offer in self.offers.values():
-            if isinstance(offer.source, Backup) and offer.source.replica.refusal:
-                log.error("%s: %s", offer.name, offer.source.replica.refusal)
+            if isinstance(offer.source, Backup) and offer.source.replica.has_reached_itself:
+                # The active server's address has moved here, so there is no other server that accepts writes.
+                log.error("%s: Self replicating is not allowed", offer.name)
                 self._follow(offer, with_fields(offer.config, backup=False))
         if self._has_named_identity:
             self._read_identity()

@@ -152,6 +152,39 @@ def test_backup_server_replicates_until_it_is_promoted_to_active(places: list[Pl
     assert (rows(active), rows(backup)) == (["a"], ["a", "a"])
 
 
+def test_backup_stays_read_only_while_the_active_server_has_a_newer_schema(places: list[Place]) -> None:
+    """Otherwise both servers would accept writes, and the backup's would be lost at its next start."""
+    active, backup = places
+    newer = schema_of(nb).to_json()
+    newer["tables"]["Logical_Switch"]["columns"]["more"] = {"type": "string"}
+    schema_file = active.folder / "newer.ovsschema"
+    schema_file.write_text(json.dumps(newer))
+    source = f"unix:{active.folder}/sock"
+    options = "--log-file=log", "--remote=punix:sock", f"--sync-from={source}"
+    assert backup.start("ovsdb-server", *options, "nb.db").returncode == 0
+    transact(active, INSERT)
+    assert transact(backup, WAIT) == DONE
+
+    assert active.run("ovsdb-client", "convert", "unix:sock", str(schema_file)).returncode == 0
+    eventually(lambda: "cannot be replicated" in (backup.folder / "log").read_text())
+    assert backup.appctl("ovsdb-server/sync-status") == f"database: {NB}\nstate: backup\nconnecting: {source}\n"
+    assert "read only mode" in transact(backup, INSERT)
+    transact(active, INSERT)
+
+    backup.stop()
+    assert backup.run("ovsdb-tool", "convert", "nb.db", str(schema_file)).returncode == 0
+    assert backup.start("ovsdb-server", *options, "nb.db").returncode == 0
+    eventually(lambda: rows(backup) == ["a", "a"])
+
+
+def test_backup_of_itself_becomes_active(places: list[Place]) -> None:
+    """That happens when the active server's IP address has moved to the backup."""
+    backup = places[1]
+    assert backup.start("ovsdb-server", "--remote=punix:sock", "--sync-from=unix:sock", "nb.db").returncode == 0
+    eventually(lambda: "state: active" in backup.appctl("ovsdb-server/sync-status"))
+    assert "uuid" in transact(backup, INSERT)
+
+
 def test_configuration_file_is_applied_and_reloaded(places: list[Place]) -> None:
     active, backup = places
     config = backup.folder / "config.json"

@@ -94,7 +94,7 @@ def test_server_refuses_to_replicate_itself() -> None:
     )
     source.transact(STEPS[0])
     wire.run()
-    assert wire.replica.refusal == "Self replicating is not allowed"
+    assert wire.replica.has_reached_itself
     assert not contents(copy)
 
 
@@ -110,7 +110,7 @@ def test_source_with_a_smaller_schema_is_accepted() -> None:
         check_replicable(nb.SCHEMA, smaller, ours)
 
 
-def test_source_with_a_larger_schema_is_refused() -> None:
+def test_source_with_a_larger_schema_is_refused_with_a_growing_backoff() -> None:
     schema_json = schema_of(nb).to_json()
     schema_json["tables"]["Logical_Switch"]["columns"]["more"] = {"type": "string"}
     schema_json["version"] = "99.0.0"
@@ -123,5 +123,6 @@ def test_source_with_a_larger_schema_is_refused() -> None:
         return copy
 
     wire = Wire(Replica(Followed(nb.SCHEMA, accept), ["unix:a"]), {"unix:a": new_server(source)})
-    wire.run()
-    assert "does not fit" in wire.replica.refusal and not wire.replica.connected
+    wire.run(60)
+    assert not wire.replica.connected
+    assert wire.replica.reconnect.backoff_s == wire.replica.reconnect.max_backoff_s

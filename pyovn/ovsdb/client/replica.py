@@ -91,8 +91,8 @@ class Replica:
     `tables` selects the tables, columns and rows to copy (None: everything). `lock` is requested on every connection
     and asserted by every transaction. With `leader_only`, servers that are not the cluster's leader are skipped.
     Servers that are cut off from their cluster, or whose data is older than this copy, are always skipped. `not_server`
-    is a server id to refuse, so that a server does not replicate itself. `refusal` explains why copying is impossible:
-    the server has that id, or its schema is incompatible.
+    is a server id to refuse, so that a server does not replicate itself. `has_reached_itself` tells that it has met
+    that id.
 
     A class in `tables` that is not the schema's own selects other rows and columns of the table that it names. It gets
     a monitor of its own, whose updates arrive separately. That monitor exists only while its conditions can select
@@ -116,7 +116,7 @@ class Replica:
         self._others = _other_monitors(schema, tables or {}) if isinstance(schema, ModuleType) else {}
         self._monitors = [*self._others.values(), self._main]
         """The main monitor is requested last, so that its reply shows that all have their rows."""
-        self.refusal = ""
+        self.has_reached_itself = False
         self.synced = False
         self.lock = lock
         self.leader_only = leader_only
@@ -396,8 +396,8 @@ class Replica:
 
     def _on_server_id(self, reply: Reply) -> None:
         if reply.result == self._not_server:
-            self.refusal = "Self replicating is not allowed"
-            self._disconnect(self.refusal)
+            self.has_reached_itself = True
+            self._disconnect("the server is this process")
 
     def _on_server(self, reply: Reply) -> None:
         """Handle the reply to the monitor request for `_Server`.
@@ -495,8 +495,9 @@ class Replica:
         try:
             params = monitor.request(self._schema)
         except OvsdbError as error:
-            self.refusal = str(error)
-            self._disconnect(self.refusal)
+            self._lose(str(error))
+            self._effects.append(Close(str(error)))
+            self.reconnect.refuse(self._now)
             return
         self._is_downloading = not self._watching
         if not self.synced:
@@ -517,7 +518,6 @@ class Replica:
             for other in self._others.values():
                 if not other.is_open:
                     self._changes += other.drop_rows()
-            self.refusal = ""
             self.reconnect.patience = 1
             self._is_downloading = False
             self._watching = self.synced = True

@@ -152,7 +152,7 @@ def check_replicable(database: str, ours: DatabaseSchema, theirs: DatabaseSchema
         if not known or any(
             name not in known or known[name].type != column.type for name, column in their_table.columns.items()
         ):
-            log.warning("%s cannot be replicated", database)
+            log.warning("%s cannot be replicated until this server has the active server's schema", database)
             raise OvsdbError("ovsdb error", f"table {table} of the active server does not fit the local schema")
     if is_different:
         log.info("%s can be replicated", database)
