@@ -5,17 +5,15 @@ import subprocess
 import sys
 
 from pyovn import __version__
-from tests.clients.installation_guides import (
-    INSTALL,
-    checkout,
-    type_in,
-)
+from tests.clients.installation_guides import INSTALL, checkout, type_in
+from tests.clients.installation_guides import LAYER as GUIDES_LAYER
 from tests.clients.roots import APT
 from tests.docs.pages import ROOT, blocks
 from tests.docs.steps import play
 
 __all__ = ["checkout"]
 
+LAYER = GUIDES_LAYER
 BACKUP = "docs/guides/backup.md"
 UPGRADE = "docs/guides/upgrade.md"
 MIGRATE = "docs/guides/migrate.md"

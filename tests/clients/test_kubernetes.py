@@ -19,7 +19,7 @@ pytestmark = pytest.mark.skipif(
 PROGRAMS = "kubernetes-server kubernetes-node kubernetes-client etcd"
 LAYER = Layer(
     "kubernetes",
-    f"{APT} containerd containernetworking-plugins",
+    f"{APT} containerd containernetworking-plugins openssl",
     f"micromamba create -q -y -p $PWD/kubernetes --override-channels -c conda-forge {PROGRAMS}",
 )
 

@@ -22,7 +22,7 @@ from tests.docs.steps import play
 
 LAYER = Layer(
     "life",
-    f"""{APT} nftables\necho 'APT::Get::Assume-Yes "true"; """
+    f"""{APT} nftables openssl\necho 'APT::Get::Assume-Yes "true"; """
     """APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/unattended""",
 )
 EARLIER_RELEASE = "bed2a76"

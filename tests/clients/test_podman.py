@@ -1,7 +1,9 @@
 """podman with the CNI plugin, and with ovs-docker."""
 
 from tests.clients.podman import GET, PORTS, add_neighbor, follow, set_up
+from tests.clients.podman import LAYER as PODMAN_LAYER
 
+LAYER = PODMAN_LAYER
 RUN = "podman run --rm --network net0 busybox"
 
 
