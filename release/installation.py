@@ -36,7 +36,8 @@ SOURCES = ("pyovn", "launchers", "tools", "setup.py", "pyproject.toml", "README.
 UNUSED = (
     "__pycache__", "site-packages", "config-3*", "*.orig", "test", "_test*", "*_test.*", "xx*", "_xx*", "ensurepip",
     "venv", "idlelib", "turtle*", "*tkinter*", "pydoc_data", "*sqlite3*", "*curses*", "_uuid.*", "profiling",
-    "cProfile.py", "_lsprof.*", "_remote_debugging.*",
+    "cProfile.py", "_lsprof.*", "_remote_debugging.*", "*asyncio*", "unittest", "doctest.py", "pdb.py", "xml*",
+    "pyexpat.*", "_elementtree.*", "plistlib.py", "imaplib.py", "poplib.py", "smtplib.py", "mailbox.py",
 )  # fmt: skip
 """The parts of the standard library that pyovn does not need."""
 SYSTEM_LIBRARIES = ("libgcc_s.so.1",)
