@@ -7,6 +7,7 @@ import pytest
 
 from pyovn.ovsdb.protocol.jsonrpc import ProtocolError
 from pyovn.ovsdb.protocol.nesting import MAX_DEPTH, Nesting
+from tests.ovsdb.wires import Client, deliver, new_server
 
 
 def nested_text(random, depth):
@@ -19,12 +20,25 @@ def nested_text(random, depth):
     return text.encode()
 
 
-def feed(random, text):
-    nesting = Nesting()
+def pieces(random, text):
     while text:
         size = random.choice([1, 2, 7, 500, len(text)])
-        nesting.check(text[:size])
+        yield text[:size]
         text = text[size:]
+
+
+def feed(random, text):
+    nesting = Nesting()
+    for piece in pieces(random, text):
+        nesting.check(piece)
+
+
+def send_echo(random, client, depth):
+    """The request itself and its parameters are two of the levels."""
+    request = b'{"id":1,"method":"echo","params":[%b]}' % nested_text(random, depth - 2)
+    for piece in pieces(random, request):
+        client.send(piece)
+        deliver(client.server, client)
 
 
 @pytest.mark.parametrize("seed", range(10))
@@ -33,3 +47,17 @@ def test_limit_is_exact(seed):
     feed(random, nested_text(random, MAX_DEPTH) * 2)
     with pytest.raises(ProtocolError, match="nesting depth"):
         feed(random, nested_text(random, 5) + nested_text(random, MAX_DEPTH + 1))
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_server_keeps_the_limit_among_short_and_long_requests(seed, caplog):
+    random = Random(seed)
+    client = Client(new_server(), 1)
+    depths = random.choices([2, 3, 5, MAX_DEPTH], k=12)
+    for depth in depths:
+        send_echo(random, client, depth)
+    assert (len(client.heard), client.closed) == (len(depths), None)
+
+    send_echo(random, client, MAX_DEPTH + 1)
+    assert (len(client.heard), client.closed) == (len(depths), "Protocol error")
+    assert "nesting depth" in caplog.text

@@ -26,6 +26,7 @@ from pyovn.ovsdb.engine.lock import Locks
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.protocol import traffic
 from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, ProtocolError, Reply, Request, decode, encode
+from pyovn.ovsdb.protocol.nesting import MAX_DEPTH
 from pyovn.ovsdb.protocol.reconnect import LATE_S
 from pyovn.ovsdb.protocol.undecoded import decode_long
 from pyovn.ovsdb.serving.audience import Audience
@@ -472,8 +473,11 @@ class Server(ServerState):
     def _frame(self, session: Session, data: bytes) -> None:
         """Split input into messages, and answer them. Only probes overtake requests that are already waiting."""
         session.framer.largest = largest_request(session)
-        session.nesting.check(data)
+        began_earlier = session.framer.pending > 0
         frames = session.framer.take(data)
+        # A short piece of whole messages cannot be too deep, and leaves the depth at 0.
+        if began_earlier or session.framer.pending or len(data) > MAX_DEPTH:
+            session.nesting.check(data)
         if not session.frames:
             session.frames.extend(frames)
             self._answer_some(session, None)
