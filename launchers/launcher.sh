@@ -3,7 +3,8 @@
 # The option pyovn_lean tells the package that this is a short command (pyovn/core/role.py).
 # The interpreter is the one beside this file; the package is where this file's installation put it.
 self=$0
-[ -h "$self" ] && self=$(command -p readlink -f "$self")
+# Behind a link to its directory, Python would not find its virtual environment.
+if [ -h "$self" ] || [ -h "${self%/*}" ]; then self=$(command -p readlink -f "$self"); fi
 bin=${self%/*}
 python=@PYTHON@
 folder=@FOLDER@

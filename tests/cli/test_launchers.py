@@ -66,6 +66,12 @@ def test_launcher_script_finds_pyovn_in_regular_and_editable_installations(
     assert (done.returncode, done.stderr) == (0, "") and done.stdout.startswith("ovn-nbctl ")
 
 
+def test_launcher_behind_a_link_to_its_directory_finds_the_libraries(tmp_path: Path) -> None:
+    (tmp_path / "ovsdb").symlink_to(Path(sys.executable).parent)
+    subprocess.run([tmp_path / "ovsdb/ovsdb-tool", "create", tmp_path / "conf.db"], check=True)
+    assert b"Open_vSwitch" in (tmp_path / "conf.db").read_bytes()
+
+
 def test_launcher_passes_arguments_and_exit_status_through(tmp_path: Path) -> None:
     file = launcher(tmp_path, str(ROOT))
     done = subprocess.run([file, "no such", "*"], capture_output=True, text=True, check=False)
