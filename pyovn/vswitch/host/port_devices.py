@@ -265,10 +265,9 @@ class PortDevices:
 
     async def _shape(self, name: str, qos: Qos | None) -> None:
         refused = ""
-        if qos is not None and self._qdiscs is None:
-            self._qdiscs = QdiscWatch(self._worker, self._restore_queues)
         if (device := self.open.get(name)) is not None:
-            device.qos, refused = qos, await in_worker(shape, device.queued, qos, device.link.mtu)
+            device.qos = qos
+            refused = await self._set_queues(device, qos)
             if refused and not device.is_unshaped:
                 log.warning("%s", refused)
             device.has_queues = not refused and qos is not None and qos.kind != NOOP
@@ -276,6 +275,15 @@ class PortDevices:
             if device.is_unshaped:
                 self._retry_later()
         self._tell(name, DeviceShaped(refused))
+
+    async def _set_queues(self, device: _Device, qos: Qos | None) -> str:
+        """Returns the error, if any."""
+        if qos is not None and self._qdiscs is None:
+            try:
+                self._qdiscs = QdiscWatch(self._worker, self._restore_queues)
+            except OSError as error:
+                return f"{device.queued}: could not set up QoS {qos.kind} ({_reason(error)})"
+        return await in_worker(shape, device.queued, qos, device.link.mtu)
 
     async def _restore_queues(self, ifindexes: Collection[int] | None) -> None:
         for name, device in list(self.open.items()):
