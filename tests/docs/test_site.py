@@ -32,6 +32,8 @@ def test_search_finds_a_guide_and_a_man_page_without_a_server_or_a_network(tmp_p
     try:
         browser.open((site / "guides/probe.html").as_uri())
         browser.wait(f"{SEARCH}?.querySelector('input')")
+        # The browser gives the search field its automatic focus with the next frame, and reports an earlier click.
+        browser.run("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
         browser.click(".md-search__button")
         for words, page in (("floating IP", "guides/openstack.html"), ("lsp-set-addresses", "man/ovn-nbctl.8.html")):
             browser.run(f"""{{
