@@ -2,7 +2,6 @@
 `os`.
 """
 
-import os
 import select
 import subprocess
 
@@ -37,11 +36,7 @@ def test_network_runs_without_the_names_that_portable_builds_of_python_lack(tmp_
     run_network(PYTHONPATH=str(tmp_path))
 
 
-def test_process_exit_is_detected_without_pidfd_open(monkeypatch):
-    """The launchers of ovn-ctl and ovs-ctl ignore PYTHONPATH, so the previous test does not cover their fallback for a
-    missing `os.pidfd_open`.
-    """
-    monkeypatch.delattr(os, "pidfd_open", raising=False)
+def test_process_exit_is_detected_by_its_descriptor():
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as child, open(pidfd_open(child.pid)) as process:
         assert not select.select([process], [], [], 0)[0]
         child.stdin.close()

@@ -16,15 +16,11 @@ _SYS_PIDFD_OPEN = 434
 
 def memfd_create(name: str) -> int:
     """The descriptor of a new anonymous file in memory."""
-    if hasattr(os, "memfd_create"):
-        return os.memfd_create(name)
     return _checked(libc().memfd_create(name.encode(), _MFD_CLOEXEC))
 
 
 def pidfd_open(pid: int) -> int:
     """A descriptor that becomes readable when a process ends; `ProcessLookupError` if there is no such process."""
-    if hasattr(os, "pidfd_open"):
-        return os.pidfd_open(pid)
     return _checked(libc().syscall(*map(ctypes.c_long, (_SYS_PIDFD_OPEN, pid, 0))))
 
 

@@ -16,6 +16,7 @@ from contextlib import suppress
 
 from pyovn.runtime.linux.ipsec_blocks import remove_blocks
 from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.runtime.process.descriptors import pidfd_open
 from pyovn.vswitch.datapath.ebpf.leftovers import Leftovers
 from pyovn.vswitch.datapath.module.finisher import remove_guard
 
@@ -31,7 +32,7 @@ def clean_kernel(rundir: str) -> None:
 
 def start_cleaner(rundir: str) -> subprocess.Popen[bytes]:
     """Start a process that cleans the kernel when this one has ended, even by a crash. Raises `OSError`."""
-    switch = os.pidfd_open(os.getpid())
+    switch = pidfd_open(os.getpid())
     try:
         command = [sys.executable, "-P", "-m", __name__, str(switch), rundir]
         nothing = subprocess.DEVNULL
