@@ -182,8 +182,9 @@ LIMITS = (
         returns."""),
     Paragraph("""Connections that begin while two gateways are both active, as during a partition, can break."""),
     Paragraph("""An ARP probe has a source in 169.254.255.0/24. A next hop that ignores it gets one from 0.0.0.0 with
-        the hardware type of IEEE 802, which systemd-networkd does not take for a conflict with its address. Only Linux
-        has been tested as the next hop."""),
+        the hardware type of IEEE 802, which systemd-networkd does not take for a conflict with its address. A next hop
+        that later begins to ignore the first kind counts as dead for ten minutes, or until `ovn-controller` restarts.
+        Only Linux has been tested as the next hop."""),
     Paragraph("""A router's connections are not copied if its ports are active on different gateways, or if it
         shares a conntrack zone (`snat-ct-zone`)."""),
     Heading("OTHER RELEASES OF OVN"),

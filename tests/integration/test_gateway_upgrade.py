@@ -70,6 +70,6 @@ def test_gateway_without_a_standby_does_not_wait(tmp_path):
     assert re.findall("(?m)^.*standby.*$", printed) == ["not on standby"]
 
 
-def test_gateway_returns_if_the_standby_does_not_take_over(tmp_path):
+def test_gateway_keeps_its_routers_if_the_standby_has_no_controller(tmp_path):
     printed = play(tmp_path, "standby_has_no_controller")
-    assert "No other gateway has taken over" in printed and "not on standby" in printed
+    assert "keeps its routers: hv2 does not answer" in printed and "not on standby" in printed

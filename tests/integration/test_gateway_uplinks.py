@@ -199,10 +199,19 @@ def test_gateway_returns_after_its_uplink_has_proved_stable(net):
     assert findings_of(net.first) == ""
 
 
+def set_rp_filter(net, mode):
+    """Restart the controllers too, because they keep to the kind of probe that the next hop has answered so far."""
+    net.outside.sh(f"sysctl -qw net.ipv4.conf.public.rp_filter={mode}")
+    for gateway in net.gateways:
+        replace_controller(gateway)
+
+
 def test_probe_is_answered_by_a_next_hop_with_a_strict_rp_filter(net):
-    net.outside.sh("sysctl -qw net.ipv4.conf.public.rp_filter=1")
-    assert_wrong_vlan_moves_the_router(net, 4)
-    net.outside.sh("sysctl -qw net.ipv4.conf.public.rp_filter=0")
+    set_rp_filter(net, 1)
+    try:
+        assert_wrong_vlan_moves_the_router(net, 4)
+    finally:
+        set_rp_filter(net, 0)
 
 
 @pytest.mark.skipif(not NETWORKD.exists(), reason="needs systemd-networkd")
