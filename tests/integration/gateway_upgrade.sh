@@ -83,6 +83,9 @@ link_processes() {
 
 has_one_new_link_process() { [ "$(link_processes | wc -l)" = 1 ] && [ "$(link_processes)" != "$old_link_process" ]; }
 has_no_link_process() { [ -z "$(link_processes)" ]; }
+has_returned() { # With a new switch, hv1 yields until its sessions are up, and tells that by their diagnostic.
+    [ "$(on hv1 ovs-appctl bfd/show | grep -c -e 'Local Session State: up' -e 'Local Diagnostic: No Diagnostic')" = 4 ]
+}
 standby() { on hv1 ovs-appctl bfd/standby; }
 limit_standby() { # SECONDS
     if [ "${DRAINS:-true}" = true ]; then
@@ -153,6 +156,7 @@ standby_has_no_controller)
     on hv2 ovn-appctl -t ovn-controller exit --restart
     on hv1 ovs-ctl restart
     standby
+    eventually has_returned
     served_by hv1
     ;;
 esac
