@@ -4,6 +4,8 @@ transaction ids.
 
 from __future__ import annotations
 
+import logging
+
 import pytest
 
 from pyovn.ovsdb.client.replica import Replica
@@ -110,7 +112,8 @@ def test_source_with_a_smaller_schema_is_accepted() -> None:
         check_replicable(nb.SCHEMA, smaller, ours)
 
 
-def test_source_with_a_larger_schema_is_refused_with_a_growing_backoff() -> None:
+def test_source_with_a_larger_schema_is_refused_with_a_growing_backoff(caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level(logging.INFO)
     schema_json = schema_of(nb).to_json()
     schema_json["tables"]["Logical_Switch"]["columns"]["more"] = {"type": "string"}
     schema_json["version"] = "99.0.0"
@@ -125,4 +128,5 @@ def test_source_with_a_larger_schema_is_refused_with_a_growing_backoff() -> None
     wire = Wire(Replica(Followed(nb.SCHEMA, accept), ["unix:a"]), {"unix:a": new_server(source)})
     wire.run(60)
     assert not wire.replica.connected
+    assert "does not fit" in caplog.text
     assert wire.replica.reconnect.backoff_s == wire.replica.reconnect.max_backoff_s

@@ -453,8 +453,12 @@ class Replica:
 
     def _refuse_stale_server(self) -> None:
         self._warn_of_stale_data()
-        self._fail_requests(STALE)
-        self._effects.append(Close(STALE))
+        self._refuse_server(STALE)
+
+    def _refuse_server(self, reason: str) -> None:
+        """Leave a server that will stay unsuitable until somebody acts. The attempts to return become rarer."""
+        self._fail_requests(reason)
+        self._effects.append(Close(reason))
         self.reconnect.refuse(self._now)
 
     def _warn_of_stale_data(self) -> None:
@@ -495,9 +499,8 @@ class Replica:
         try:
             params = monitor.request(self._schema)
         except OvsdbError as error:
-            self._lose(str(error))
-            self._effects.append(Close(str(error)))
-            self.reconnect.refuse(self._now)
+            connection_log.info("%s: connection dropped (%s)", self.reconnect.remote, error)
+            self._refuse_server(str(error))
             return
         self._is_downloading = not self._watching
         if not self.synced:

@@ -36,7 +36,7 @@ from pyovn.vswitch.host.netdev_status import Survey
 from pyovn.vswitch.host.old_filters import OldFilters
 from pyovn.vswitch.host.provider import Provider
 from pyovn.vswitch.host.qdisc_watch import QdiscWatch
-from pyovn.vswitch.host.shaping import has_lost_queues, shape
+from pyovn.vswitch.host.shaping import failure_to_shape, has_lost_queues, shape
 from pyovn.vswitch.model.port import Kind
 from pyovn.vswitch.model.qos import NOOP, Qos
 from pyovn.vswitch.switch import Switch
@@ -282,7 +282,7 @@ class PortDevices:
             try:
                 self._qdiscs = QdiscWatch(self._worker, self._restore_queues)
             except OSError as error:
-                return f"{device.queued}: could not set up QoS {qos.kind} ({_reason(error)})"
+                return failure_to_shape(device.queued, qos, error)
         return await in_worker(shape, device.queued, qos, device.link.mtu)
 
     async def _restore_queues(self, ifindexes: Collection[int] | None) -> None:

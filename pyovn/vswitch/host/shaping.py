@@ -86,9 +86,14 @@ def shape(name: str, qos: Qos | None, mtu: int = 1500) -> str:
             with closing(Netlink()) as kernel:
                 _shape(kernel, link, qos, mtu)
     except (OSError, NetdevError) as error:
-        reason = refusal(error) if isinstance(error, OSError) else error
-        return f"{name}: could not {'remove its QoS' if qos is None else f'set up QoS {qos.kind}'} ({reason})"
+        return failure_to_shape(name, qos, error)
     return ""
+
+
+def failure_to_shape(name: str, qos: Qos | None, error: OSError | NetdevError) -> str:
+    attempt = "remove its QoS" if qos is None else f"set up QoS {qos.kind}"
+    reason = refusal(error) if isinstance(error, OSError) else error
+    return f"{name}: could not {attempt} ({reason})"
 
 
 def _shape(kernel: Netlink, link: LinkState, qos: Qos | None, mtu: int) -> None:
