@@ -5,8 +5,9 @@ from random import Random
 
 import pytest
 
-from pyovn.ovsdb.protocol.jsonrpc import ProtocolError
+from pyovn.ovsdb.protocol.jsonrpc import TOO_DEEP, ProtocolError
 from pyovn.ovsdb.protocol.nesting import MAX_DEPTH, Nesting
+from pyovn.ovsdb.serving.configuration import ConfigurationError, parse_configuration
 from tests.ovsdb.wires import Client, deliver, new_server
 
 
@@ -61,3 +62,11 @@ def test_server_keeps_the_limit_among_short_and_long_requests(seed, caplog):
     send_echo(random, client, MAX_DEPTH + 1)
     assert (len(client.heard), client.closed) == (len(depths), "Protocol error")
     assert "nesting depth" in caplog.text
+
+
+@pytest.mark.parametrize("depth", [MAX_DEPTH + 1, 1_000_000])
+def test_deep_configuration_file_is_refused_with_a_warning(depth):
+    warnings = []
+    with pytest.raises(ConfigurationError):
+        parse_configuration("[" * depth + "]" * depth, warnings.append)
+    assert warnings == [f"config: reading JSON failed ({TOO_DEEP})"]

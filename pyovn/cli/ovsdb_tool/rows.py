@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import logging
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -17,6 +16,7 @@ from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.engine.transaction import Transaction
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Operation
+from pyovn.ovsdb.protocol.nesting import parse_limited
 from pyovn.ovsdb.protocol.wire import operation_from_json, outcome_to_json
 from pyovn.ovsdb.serving.rbac import Actor, check_allowed
 from pyovn.ovsdb.storage.cluster_log import cluster_records
@@ -110,8 +110,8 @@ def transact(invocation: Invocation, operands: Sequence[str]) -> int:
 
 def _request(text: str) -> Any:
     try:
-        return json.loads(text)
-    except (ValueError, RecursionError) as error:
+        return parse_limited(text)
+    except ValueError as error:
         raise UsageError(f'"{text}": {error}') from None
 
 

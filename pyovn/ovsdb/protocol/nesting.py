@@ -1,4 +1,4 @@
-"""Limits the depth of the JSON that a server's client sends.
+"""Limits the depth of JSON, such as that which a server's client sends.
 
 Python's decoders accept whatever fits on the stack, which is some hundred thousand levels. Code that later walks or
 encodes such a value could fail in the middle of other work, so a server refuses it while it arrives.
@@ -6,7 +6,9 @@ encodes such a value could fail in the middle of other work, so a server refuses
 
 from __future__ import annotations
 
+import json
 from itertools import accumulate
+from typing import Any
 
 from pyovn.ovsdb.protocol.jsonrpc import TOO_DEEP, ProtocolError, marks_outside_strings
 
@@ -40,6 +42,15 @@ class Nesting:
         if opened > room and _rises_above(brackets, room):
             raise ProtocolError(TOO_DEEP)
         self._depth += 2 * opened - len(brackets)
+
+
+def parse_limited(text: str) -> Any:
+    """Like `json.loads`, but a text that is too deep raises `ValueError` too."""
+    try:
+        Nesting().check(text.encode(errors="replace"))
+    except ProtocolError as error:
+        raise ValueError(error) from None
+    return json.loads(text)
 
 
 def _rises_above(brackets: bytes, room: int) -> bool:

@@ -11,6 +11,7 @@ from typing import Any
 
 from pyovn.ovsdb.data.members import check_members, refused
 from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.protocol.nesting import parse_limited
 from pyovn.ovsdb.serving.remotes import PLAIN, RemoteOptions, integer_or_none
 
 STANDALONE, CLUSTERED, RELAY, ACTIVE_BACKUP = MODELS = ("standalone", "clustered", "relay", "active-backup")
@@ -59,7 +60,7 @@ class Configuration:
 def parse_configuration(text: str, warn: Warn) -> Configuration:
     """Parse a configuration file. `warn` gets each mistake; `ConfigurationError` is raised if one of them is fatal."""
     try:
-        given = json.loads(text)
+        given = parse_limited(text)
     except ValueError as error:
         warn(f"config: reading JSON failed ({_place(error)})")
         raise ConfigurationError from None
