@@ -6,7 +6,9 @@ from __future__ import annotations
 
 import re
 from contextlib import contextmanager
+from ipaddress import IPv4Network
 
+from pyovn.northd.named_sets import Fitting
 from pyovn.northd.southbound.fail_closed import REASON
 from pyovn.schemas import nb, sb
 from tests.histories.compiler_holdings import Grounds, held_twice, holdings, owners
@@ -24,6 +26,28 @@ COMPILERS_KEYS = (
     "ovn-vxlan-keys",
 )
 """The keys in NB_Global's `options` and `external_ids` that ovn-northd may change or remove."""
+
+
+def _forms_of(match, wanted, there):
+    """The texts that a flow may have for a match, given the northbound and the southbound address sets.
+
+    For a set with other members too, `ip4.src` is compared with a set of only its IPv4 addresses.
+    """
+    names = [name for name in re.findall(r"\$(\w+)", match) if name in wanted]
+    if any(there.get(name) != wanted[name] for name in names):
+        return
+    yield match
+    for name in names:
+        fitting = Fitting(name, 32).name
+        if fitting in there and set(filter(_is_ipv4, wanted[name])) <= set(there[fitting]):
+            yield match.replace(f"ip4.src == ${name}", f"ip4.src == ${fitting}")
+
+
+def _is_ipv4(member):
+    try:
+        return bool(IPv4Network(member))
+    except ValueError:
+        return False
 
 
 class Watch:
@@ -206,9 +230,7 @@ class Watch:
             ):
                 continue
             for match in filter(None, map(drops.get, switch.acls)):
-                has_sets = all(
-                    there.get(name) == wanted[name] for name in re.findall(r"\$(\w+)", match) if name in wanted
-                )
-                assert has_sets and any(f"({match})" in row.match for row in here), (
+                forms = _forms_of(match, wanted, there)
+                assert any(f"({form})" in row.match for form in forms for row in here), (
                     f"{switch.name} does not drop {match}"
                 )

@@ -109,11 +109,8 @@ def test_switch_tries_to_reach_its_database_every_second(net, caplog):
     assert caplog.text.count("db.sock: connection attempt failed") >= 20
 
 
-def test_power_cut_can_lose_unsynced_commits(net):
-    durable = '["OVN_Northbound", {"op": "commit", "durable": true}]'
-    net.must(
-        "node1", f"ovn-nbctl ls-add kept; ovsdb-client transact unix:ovnnb_db.sock '{durable}'; ovn-nbctl ls-add lost"
-    )
+def test_power_cut_loses_no_acknowledged_commit(net):
+    net.must("node1", "ovn-nbctl ls-add kept")
     net.stop("node1")
     net.nodes["node1"].disk.cut_power(min)
     net.start("node1")
