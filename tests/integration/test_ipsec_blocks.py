@@ -235,13 +235,14 @@ def test_return_to_upstream_lifts_the_blocks_once_the_switch_has_stopped(veths, 
     assert blocks(veths) == 0
 
 
-def test_replace_and_the_package_refuse_a_host_whose_tunnels_are_in_plain_text(veths):
+def test_replace_and_the_package_refuse_a_host_whose_tunnels_are_in_plain_text(veths, tmp_path):
     def obstacles():
         with installation_of_host_a(veths) as installation:
             return [each.problem for each in ipsec.unencrypted_tunnels(installation)]
 
     def upgrade():
         script = (DEBIAN / "pyovn.preinst").read_text().replace("#DIVERTED#", "").replace("! ischroot", "true")
+        script = script.replace("/usr/lib/pyovn", str(tmp_path))
         path = f"PATH={Path(sys.executable).parent}:$PATH"
         return veths.run("sh", "-c", f"{path}; ({script}\n) 2>&1; echo $?", "preinst", "upgrade", "26.3.12", host="a")
 

@@ -30,7 +30,7 @@ def test_vms_of_the_real_lab_reach_each_other_and_the_external_network(topology)
     # Resolve the neighbors first with a ping that has a long deadline, because `pingall` waits only a second for each
     # reply.
     reaching = ("a ping -c 2 -w 120 b", "pingall", "a ping -c 1 -W 60 172.16.0.1")
-    lines = (*reaching, "links b down", "a ping -c 1 -W 0.2 b", "node1 ovn-sbctl show")
+    lines = (*reaching, "links b down", "! a ping -c 1 -W 0.2 b", "node1 ovn-sbctl show")
     command = [*LAB, "--yes", *(word for line in lines for word in ("-c", line)), str(topology)]
     done = subprocess.run(command, capture_output=True, text=True, timeout=ENOUGH_S, check=False)
     assert (done.returncode, done.stderr) == (0, "")
