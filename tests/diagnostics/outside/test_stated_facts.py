@@ -131,6 +131,15 @@ def test_guest_uses_the_longest_prefix_of_its_stated_routes_and_those_from_dhcp(
     assert statuses(lab, guest, "c 172.16.0.1") == {ping(lab, "c", "172.16.0.1")} == {status}
 
 
+def test_only_a_stated_mac_address_confirms_a_static_mac_binding(lab):
+    mac = "02:00:00:00:de:ad"
+    change(lab, f"static-mac-binding-add r1-outside 172.16.0.1 {mac}")
+    lab.must("node1", "ovn-sbctl --all destroy MAC_Binding")
+    with_mac = UPLINK.replace('"outside"', f'"outside", mac = "{mac}"')
+    for facts, verdict in (("", "unknown"), (UPLINK, "unknown"), (with_mac, "yes")):
+        assert run(lab, facts, "pyovn why FACTS --no-preview a 172.16.0.1").out.startswith(verdict), facts
+
+
 def test_check_accepts_a_new_next_hop_only_if_it_is_stated(lab):
     command = "echo must a internet | ovn-nbctl --check=- FACTS --may-exist lr-route-add r1 0.0.0.0/0 172.16.0.2"
     assert "it would need a machine with the address 172.16.0.2" in run(lab, "", command).err

@@ -62,6 +62,12 @@ def _learned_macs(network: ReadNetwork, switch: str, address: str) -> set[int | 
     return learned.difference(*(macs_in(port.addresses) for port in ports))
 
 
+def _stated_macs(network: ReadNetwork, switch: str) -> set[int | None]:
+    """The MAC addresses that the user has given for the physical routers of a switch."""
+    interfaces = (each for router in stated_routers(network, switch) for each in router.interfaces)
+    return {parse_mac(each.mac) for each in interfaces if each.mac}
+
+
 def _unseen_machine(network: ReadNetwork, journey: Journey, step: Step) -> Iterator[Fault]:
     """The requests for an address in the subnet of the floating IPs that nothing is known to have."""
     switch = step.datapath.uuid
@@ -87,12 +93,14 @@ def _static_next_hop(network: ReadNetwork, step: Step) -> Iterator[Fault]:
     """The packets that a router sends to a MAC address which only a static binding has."""
     switch = step.datapath.uuid
     port = _router_behind(network, step, INPORT)
-    if port is None or stated_routers(network, switch):
+    if port is None:
         return
     for row in network.southbound.where(sb.StaticMACBinding, "logical_port", port.name):
         mac = parse_mac(row.mac)
         is_internal = any(is_within(row.ip, subnet) for subnet in _HOST_INTERNAL)
-        if mac != step.fields[slot.ETH_DST] or is_internal or mac in _learned_macs(network, switch, row.ip):
+        if mac != step.fields[slot.ETH_DST] or is_internal:
+            continue
+        if mac in _learned_macs(network, switch, row.ip) or mac in _stated_macs(network, switch):
             continue
         sentence = f"a static MAC binding of {port.name} says that {row.ip} has {row.mac}, and nothing confirms that"
         missing = f"the [[router]] that has {row.ip}, with its MAC address"
