@@ -91,7 +91,9 @@ def test_interactive_prompt_has_command_history_and_tab_completion(tmp_path):
     until(b"lab> ")
     os.write(terminal, b"exit\n")
     assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 0
-    assert (tmp_path / ".pyovn_history").read_text().splitlines()[-2:] == ["vm1 ping db1", "exit"]
+    # Some builds of Python use libedit, which escapes the spaces.
+    history = (tmp_path / ".pyovn_history").read_text().replace("\\040", " ")
+    assert history.splitlines()[-2:] == ["vm1 ping db1", "exit"]
 
 
 def test_vm_names_resolve_only_in_client_commands(prompt):

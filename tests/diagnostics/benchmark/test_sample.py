@@ -190,8 +190,11 @@ def test_new_default_route_opens_no_unlisted_traffic_of_another_zone():
     assert site.works(other) == worked or "10.0.1.10" in " ".join(answer["opens"])
 
 
-def assert_no_yes_for_lost_traffic(site, question):
-    probe = next(each for each in site.candidates if site.question(each, "node1") == question)
+def probe_for(site, question):
+    return next(each for each in site.candidates if site.question(each, "node1") == question)
+
+
+def assert_no_yes_for_lost_traffic(site, probe):
     site.settle(1)
     assert not site.works(probe) and tools.why(site, probe, on_hosts=True)["verdict"] != "yes"
 
@@ -199,8 +202,14 @@ def assert_no_yes_for_lost_traffic(site, question):
 def test_second_default_route_that_loses_packets_is_noticed():
     site = sites.build(3024)
     Trial(site, 3024).prepare()
+    probe = probe_for(site, "m2-10@10.0.2.10 internet icmp")
+    assert site.works(probe)
     site.lab.must("node1", "ovn-nbctl --wait=hv --ecmp lr-route-add r2 0.0.0.0/0 203.0.113.105 r2-s9")
-    assert_no_yes_for_lost_traffic(site, "m2-10@10.0.2.10 internet icmp")
+    site.settle(1)
+    assert tools.why(site, probe, on_hosts=True)["verdict"] != "yes"
+    # A hash chooses between the two routes, so only this shows for sure that the second one loses packets.
+    site.lab.must("node1", "ovn-nbctl --wait=hv lr-route-del r2 0.0.0.0/0 203.0.113.1")
+    assert_no_yes_for_lost_traffic(site, probe)
 
 
 def test_distributed_load_balancer_that_loses_direct_traffic_to_a_vm_is_noticed():
@@ -208,4 +217,4 @@ def test_distributed_load_balancer_that_loses_direct_traffic_to_a_vm_is_noticed(
     Trial(site, 3033).prepare()
     balancer = "forward-r2"
     site.lab.must("node1", f"ovn-nbctl --wait=hv set Load_Balancer {balancer} options:distributed=true")
-    assert_no_yes_for_lost_traffic(site, "m9-20@2001:db8:9::20 2001:db8:2::10 tcp/80")
+    assert_no_yes_for_lost_traffic(site, probe_for(site, "m9-20@2001:db8:9::20 2001:db8:2::10 tcp/80"))

@@ -11,6 +11,7 @@ from tests.diagnostics.probe.benchmark.__main__ import CAUSE, HOP, PATHS, examin
 from tests.diagnostics.probe.benchmark.faults import FAULTS, HOSTS, firewall
 from tests.diagnostics.probe.benchmark.site import GUEST, VMS, Site, Traffic
 from tests.integration import needs
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 OVERLAY = PATHS["overlay"][0]
@@ -157,7 +158,7 @@ def test_doctor_blames_an_address_on_an_uplink_only_if_it_is_unreachable(site):
         assert ["172.16.0.5/24 is on eth1" in fault["problem"] for fault in faults] == ([] if is_reachable else [True])
         for fault in faults:
             site.run("n2", fault["fix"])
-        site.run("outside", "ping -c 1 -w 60 172.16.0.5")
+        eventually(lambda: not site.net.sh("outside", "ping -c 1 -w 4 172.16.0.5").status)
     finally:
         site.run("n2", "ip address flush dev eth1; ip address flush dev br-ex")
 
