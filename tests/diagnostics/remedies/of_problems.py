@@ -665,7 +665,7 @@ _HOSTS = {
     ),
     "IPsec without files": _case(
         "set NB_Global . ipsec=true",
-        "node2: tunnels cannot be encrypted",
+        "node2: tunnels cannot be encrypted, though NB_Global has ipsec=true: Open_vSwitch.other_config has no",
         "CERTIFICATE=/cert.pem PRIVATE_KEY=/key.pem CA_CERT=/ca.pem",
     ),
     "two switches with one VNI": _case(
