@@ -21,7 +21,7 @@ from pyovn.diagnostics.model.network.addresses import is_within, macs_in, text_o
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.model.network.words import called
 from pyovn.diagnostics.model.outside.facts import missing_place
-from pyovn.diagnostics.model.outside.routers import external_gateways, stated_routers
+from pyovn.diagnostics.model.outside.routers import external_gateways, stated_interfaces
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas import nb, sb
@@ -64,8 +64,7 @@ def _learned_macs(network: ReadNetwork, switch: str, address: str) -> set[int | 
 
 def _stated_macs(network: ReadNetwork, switch: str) -> set[int | None]:
     """The MAC addresses that the user has given for the physical routers of a switch."""
-    interfaces = (each for router in stated_routers(network, switch) for each in router.interfaces)
-    return {parse_mac(each.mac) for each in interfaces if each.mac}
+    return {parse_mac(each.mac) for each in stated_interfaces(network, switch) if each.mac}
 
 
 def _unseen_machine(network: ReadNetwork, journey: Journey, step: Step) -> Iterator[Fault]:

@@ -133,6 +133,13 @@ def routes_onto(network: ReadNetwork, router: Router, switch: str) -> list[Physi
     return [route for route in routing_table(router) if bridged(network, route.segment) in segments]
 
 
+def stated_interfaces(network: ReadNetwork, switch: str) -> list[Interface]:
+    """The interfaces that the user's routers have on the segments of a logical switch."""
+    segments = {l2_segment(network, port) for port in network.localnets(switch)}
+    interfaces = (each for router in network.outside.router for each in router.interfaces)
+    return [each for each in interfaces if bridged(network, (each.network, each.vlan)) in segments]
+
+
 @remembered
 def routers_on(network: ReadNetwork, switch: str) -> list[Router]:
     """The physical routers on the segments of a logical switch."""
