@@ -155,22 +155,21 @@ def _schema_file(job: Job) -> dict[str, Any]:
     """Read the schema file, or use the built-in schema of that name if the file is missing. For a clustered database,
     ephemeral columns are made persistent, because a cluster does not support them.
     """
-    import json
-
     from pyovn.ovsdb.data.schema_json import schema_from_json
     from pyovn.ovsdb.errors import OvsdbError
+    from pyovn.ovsdb.protocol.nesting import parse_limited
     from pyovn.ovsdb.storage.cluster_file import without_ephemeral
     from pyovn.schemas import schema_of_file
 
     path = job.words[0]
     try:
-        schema = schema_from_json(json.loads(job.console.read(path)))
+        schema = schema_from_json(parse_limited(job.console.read(path)))
     except OSError as error:
         built_in = schema_of_file(path) if isinstance(error, FileNotFoundError) else None
         if built_in is None:
             raise CommandError(f"{path}: {error.strerror}") from None
         schema = built_in
-    except (ValueError, RecursionError, OvsdbError) as error:
+    except (ValueError, OvsdbError) as error:
         raise CommandError(f"{path}: {error}") from None
     return (
         without_ephemeral(schema.to_json())

@@ -4,7 +4,6 @@ that their operands name.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 
 from pyovn.cli.ovsdb_tool.invocation import (
@@ -19,6 +18,7 @@ from pyovn.cli.ovsdb_tool.invocation import (
 from pyovn.ovsdb.data.schema import DatabaseSchema, canonical
 from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.protocol.nesting import parse_limited
 from pyovn.ovsdb.storage.cluster_log import read_header
 from pyovn.ovsdb.storage.file_head import CLUSTER_MAGIC
 from pyovn.ovsdb.storage.world import read_schema
@@ -67,8 +67,8 @@ def schema_in(invocation: Invocation, path: str) -> DatabaseSchema:
             f'failed to read schema: "{path}" could not be read as JSON (error opening "{path}": {error.strerror})'
         ) from None
     try:
-        given = json.loads(text)
-    except (ValueError, RecursionError) as error:
+        given = parse_limited(text)
+    except ValueError as error:
         raise UsageError(f'failed to read schema: "{path}" could not be read as JSON ({error})') from None
     try:
         return schema_from_json(given)

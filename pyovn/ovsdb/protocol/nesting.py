@@ -44,10 +44,11 @@ class Nesting:
         self._depth += 2 * opened - len(brackets)
 
 
-def parse_limited(text: str) -> Any:
+def parse_limited(text: str | bytes) -> Any:
     """Like `json.loads`, but a text that is too deep raises `ValueError` too."""
+    data = text if isinstance(text, bytes) else text.encode(errors="replace")
     try:
-        Nesting().check(text.encode(errors="replace"))
+        Nesting().check(data)
     except ProtocolError as error:
         raise ValueError(error) from None
     return json.loads(text)
