@@ -499,7 +499,7 @@ class Replica:
         try:
             params = monitor.request(self._schema)
         except OvsdbError as error:
-            connection_log.info("%s: connection dropped (%s)", self.reconnect.remote, error)
+            self._log_loss(str(error))
             self._refuse_server(str(error))
             return
         self._is_downloading = not self._watching
@@ -556,9 +556,12 @@ class Replica:
     def _lose(self, reason: str) -> None:
         """Log a lost connection, and fail the transactions in flight."""
         if reason:
-            what = "dropped" if self.reconnect.connected else "attempt failed"
-            connection_log.info("%s: connection %s (%s)", self.reconnect.remote, what, reason)
+            self._log_loss(reason)
         self._fail_requests(reason)
+
+    def _log_loss(self, reason: str) -> None:
+        what = "dropped" if self.reconnect.connected else "attempt failed"
+        connection_log.info("%s: connection %s (%s)", self.reconnect.remote, what, reason)
 
     def _fail_requests(self, reason: str) -> None:
         for monitor in self._monitors:

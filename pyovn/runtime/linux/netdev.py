@@ -268,6 +268,7 @@ def name_field(name: str) -> bytes:
     return encoded
 
 
-def refusal(error: OSError) -> NetdevError:
-    """The system's error as a `NetdevError`."""
-    return NetdevError(os.strerror(error.errno) if error.errno else str(error))
+def refusal(error: Exception) -> NetdevError:
+    """The error as a `NetdevError`. For an error of the system, its text is only the system's message."""
+    number = error.errno if isinstance(error, OSError) else None
+    return NetdevError(os.strerror(number) if number else str(error))

@@ -370,7 +370,7 @@ class PortDevices:
             link = await self.provider.link(name)
         except (NetdevError, OSError) as error:
             if not device.is_unread:
-                log.warning("could not read network device %s (%s)", name, _reason(error))
+                log.warning("could not read network device %s (%s)", name, netdev.refusal(error))
             device.is_unread = True
             self._retry_later()
             return device.link
@@ -407,16 +407,12 @@ async def _open(provider: Provider, old_filters: OldFilters, wanted: OpenDevice)
         # The `Switch` needs an answer in any case, because it does not report the configuration as applied before.
         if not isinstance(error, NetdevError | OSError):
             log_skipped(f"the device {name}", error)
-        reason = _reason(error)
+        reason = str(netdev.refusal(error))
     # A device that cannot be opened may belong to another switch.
     old_filters.with_flows.discard(name)
     with LeftOut(lambda: f"the release of the device {name}"):
         await provider.close_device(name, delete=False)
     return None, reason
-
-
-def _reason(error: Exception) -> str:
-    return str(netdev.refusal(error) if isinstance(error, OSError) else error)
 
 
 def _sets_link(effect: object) -> bool:

@@ -92,8 +92,7 @@ def shape(name: str, qos: Qos | None, mtu: int = 1500) -> str:
 
 def failure_to_shape(name: str, qos: Qos | None, error: OSError | NetdevError) -> str:
     attempt = "remove its QoS" if qos is None else f"set up QoS {qos.kind}"
-    reason = refusal(error) if isinstance(error, OSError) else error
-    return f"{name}: could not {attempt} ({reason})"
+    return f"{name}: could not {attempt} ({refusal(error)})"
 
 
 def _shape(kernel: Netlink, link: LinkState, qos: Qos | None, mtu: int) -> None:

@@ -80,7 +80,7 @@ class Ports:
                 await in_worker(self._attach, name)
         except (OSError, netdev.NetdevError) as error:
             await self._devices.remove(name, delete=False)
-            raise netdev.refusal(error) if isinstance(error, OSError) else error from None
+            raise netdev.refusal(error) from None
         return io.name
 
     def _attach(self, name: str) -> None:
