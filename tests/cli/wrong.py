@@ -78,6 +78,7 @@ def bad_files(folder: Path) -> None:
         "clustered.db": b"OVSDB CLUSTER 2 " + hashlib.sha1(b"{}").hexdigest().encode() + b"\n{}",
         "not_json.ovsschema": b"{",
         "list.ovsschema": b"[]",
+        "deep.ovsschema": b"[" * 1_000_000,
         "nameless.ovsschema": b'{"tables":{}}',
         "bad_name.ovsschema": b'{"name":"a b","version":"1.0.0","tables":{}}',
         "bad_type.ovsschema": b'{"name":"a","version":"1.0.0","tables":{"t":{"columns":{"c":{"type":"nope"}}}}}',

@@ -44,12 +44,12 @@ def json_in(argument: str) -> Any:
     try:
         return value_of(argument)
     except ValueError:
-        # Only this parser, which is slow to import, can say what is wrong.
-        from pyovn.ovsdb.protocol.nesting import parse_limited
+        # Only the `json` module, which is slow to import, can say what is wrong.
+        import json
 
     try:
-        return parse_limited(argument)
-    except ValueError as error:
+        return json.loads(argument)
+    except (ValueError, RecursionError) as error:
         raise CommandError(f'"{argument}": {error}') from None
 
 
