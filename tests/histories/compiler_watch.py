@@ -39,7 +39,7 @@ def _forms_of(match, wanted, there):
     yield match
     for name in names:
         fitting = Fitting(name, 32).name
-        if fitting in there and set(filter(_is_ipv4, wanted[name])) <= set(there[fitting]):
+        if fitting in there and set(filter(_is_ipv4, wanted[name])) == set(there[fitting]):
             yield match.replace(f"ip4.src == ${name}", f"ip4.src == ${fitting}")
 
 

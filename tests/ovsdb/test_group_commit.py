@@ -127,6 +127,17 @@ def test_concurrent_commits_share_one_sync() -> None:
     assert len(site.after_power_failure()) == 16
 
 
+@pytest.mark.parametrize(("is_durable", "survivors"), [(False, set()), (True, {"house1"})])
+def test_server_that_has_opted_out_syncs_only_a_durable_commit(is_durable: bool, survivors: set[str]) -> None:
+    site = Site(1)
+    (client,) = site.clients
+    site.file.must_sync = sync_rule(NAME, {OPT_OUT: "1"})
+    transact(client, "id", *build("house1"), {"op": "commit", "durable": is_durable})
+    site.settle()
+    assert not has_error(replies(client)["id"])
+    assert site.after_power_failure() == survivors
+
+
 def test_slow_disk_delays_the_writers_but_no_reader_and_no_probe() -> None:
     site = Site(4)
     first, second, reader, watcher = site.clients
