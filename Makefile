@@ -226,8 +226,8 @@ lint: $(VENV)/.developing  ## Check style, formatting and types
 tidy: $(VENV)/.developing  ## Check the layers and the other rules for the source
 	$(BIN)/python -m pytest tests/test_tidy.py
 
-bench: $(VENV)/.developing  ## Run all benchmarks
-	for file in $(filter-out bench/headline.py,$(wildcard bench/*.py)); do $(BIN)/python $$file || exit 1; done
+bench: $(VENV)/.developing  ## Run all benchmarks but the soak
+	for file in $(filter-out bench/headline.py bench/outages.py,$(wildcard bench/*.py)); do $(BIN)/python $$file || exit 1; done
 
 # Measures the tables of the manual and the README, and writes them. It needs root, an idle machine and PYOVN_REFERENCE.
 figures: system-kernels compiled  ## Measure the manual's tables again; FIGURES='--rounds 3 TABLE...' chooses some

@@ -152,11 +152,13 @@ def test_each_fault_of_the_soak_counts_in_exactly_one_row(headline):
     names = [fault.name for fault in (*faults.FAULTS, *faults.FAULTS_OF_OURS, *further)]
     outages = headline.TABLES["soak"].layout
     for name in names:
-        assert outages([{name: {"open": 1, "new": 2}}]).count("| 1.0 s | 2.0 s |") == 1, name
+        soaks = {"ours": {name: {"open": 1, "new": 2}}, "reference": {}}
+        assert outages([soaks]).count("| 1.0 s |  | 2.0 s |  |") == 1, name
     hung = {"Host's switch stopped": {"open": 3, "new": 1}, "Host's `ovn-controller` stopped": {"open": 2, "new": 4}}
-    assert "| A host's daemon hangs | 3.0 s | 4.0 s |" in outages([hung])
+    soaks = {"ours": hung, "reference": {"Host's switch stopped": {"open": 5, "new": 6}}}
+    assert "| A host's daemon hangs | 3.0 s | 5.0 s | 4.0 s | 6.0 s |" in outages([soaks])
     with pytest.raises(headline.NotMeasured, match="Flood"):
-        outages([{"Flood": {"open": 1, "new": 2}}])
+        outages([{"ours": {}, "reference": {"Flood": {"open": 1, "new": 2}}}])
 
 
 def test_manual_has_the_totals_of_upstreams_tests(tmp_path, monkeypatch):

@@ -75,14 +75,22 @@ FAULT_GROUPS = {
 
 
 def outages(rounds: list[Any]) -> str:
-    """The soak's longest outages for each group of faults."""
-    (faults,) = rounds
-    for name in faults:
+    """The longest outages in both soaks, for each group of faults."""
+    (soaks,) = rounds
+    for name in soaks["ours"] | soaks["reference"]:
         if not any(re.search(pattern, name) for pattern in FAULT_GROUPS.values()):
             raise NotMeasured(f"the fault '{name}' is in none of the FAULT_GROUPS")
+    columns = [(kind, soaks[daemons]) for kind in ("open", "new") for daemons in ("ours", "reference")]
     rows = []
     for title, pattern in FAULT_GROUPS.items():
-        if group := [seconds for name, seconds in faults.items() if re.search(pattern, name)]:
-            longest = (max(seconds[kind] for seconds in group) for kind in ("open", "new"))
-            rows.append([title, *(f"{seconds:.1f} s" for seconds in longest)])
-    return markdown(["Fault", "Open connections", "New connections and DHCP"], rows)
+        cells = [_longest_outage(faults, pattern, kind) for kind, faults in columns]
+        if any(cells):
+            rows.append([title, *cells])
+    headings = ["Fault", "Open connections: pyovn", "Upstream", "New connections and DHCP: pyovn", "Upstream"]
+    return markdown(headings, rows)
+
+
+def _longest_outage(faults: dict[str, dict[str, float]], pattern: str, kind: str) -> str:
+    """Empty if the soak has caused none of these faults."""
+    seconds = [outage[kind] for name, outage in faults.items() if re.search(pattern, name)]
+    return f"{max(seconds):.1f} s" if seconds else ""

@@ -389,8 +389,8 @@ TABLES = {
         is_repeated=False,
     ),
     "soak": Table(
-        "make -s soak",
-        ("SOAK='--seed 2913'", "SOAK='--minutes 0 --only drained'"),
+        "python bench/outages.py",
+        ("--seed 15113", "--minutes 0 --only 'uplink cut'"),
         outages,
         plumbing="",
         is_repeated=False,
