@@ -136,9 +136,8 @@ def test_only_a_stated_mac_address_confirms_a_static_mac_binding(lab):
     change(lab, f"static-mac-binding-add r1-outside 172.16.0.1 {mac}")
     lab.must("node1", "ovn-sbctl --all destroy MAC_Binding")
     with_mac = UPLINK.replace('"outside"', f'"outside", mac = "{mac}"')
-    elsewhere = UPLINK.replace(
-        "}]", f'}}, {{ address = "172.17.0.1/24", network = "outside", vlan = 7, mac = "{mac}" }}]'
-    )
+    on_other_vlan = f'{{ address = "172.17.0.1/24", network = "outside", vlan = 7, mac = "{mac}" }}'
+    elsewhere = UPLINK.replace("}]", "}, " + on_other_vlan + "]")
     for facts, verdict in (("", "unknown"), (UPLINK, "unknown"), (elsewhere, "unknown"), (with_mac, "yes")):
         assert run(lab, facts, "pyovn why FACTS --no-preview a 172.16.0.1").out.startswith(verdict), facts
 
