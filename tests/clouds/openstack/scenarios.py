@@ -194,7 +194,7 @@ def test_traffic_is_counted_under_neutrons_names(site, cloud, shop):
         subjects = ["port name=counted-port", "gateway_port router_name=shop"]
         subjects += [f"floating_ip address={public}"] if address == public else []
         expected = traffic.pinged(address, *subjects)
-        expected |= {f"acl_packets acl={acl}": traffic.PINGS, f"acl_connections acl={acl}": 1}
+        expected |= {f"acl_packets acl={acl}": traffic.PINGS, f"acl_new_packets acl={acl}": 1}
         eventually(partial(is_exact, address, expected))
 
     samples = eventually(scrape)
