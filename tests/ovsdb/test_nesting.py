@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from pyovn.ovsdb.protocol.jsonrpc import TOO_DEEP, ProtocolError
-from pyovn.ovsdb.protocol.nesting import MAX_DEPTH, Nesting
+from pyovn.ovsdb.protocol.nesting import MAX_DEPTH, Nesting, parse_limited
 from pyovn.ovsdb.serving.configuration import ConfigurationError, parse_configuration
 from tests.ovsdb.wires import Client, deliver, new_server
 
@@ -62,6 +62,16 @@ def test_server_keeps_the_limit_among_short_and_long_requests(seed, caplog):
     send_echo(random, client, MAX_DEPTH + 1)
     assert (len(client.heard), client.closed) == (len(depths), "Protocol error")
     assert "nesting depth" in caplog.text
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-32"])
+def test_limit_of_a_file_is_the_same_in_each_encoding(encoding):
+    def file_of(depth):
+        return ('["\\"[",' + "[" * (depth - 1) + "]" * depth).encode(encoding)
+
+    assert parse_limited(file_of(MAX_DEPTH))[0] == '"['
+    with pytest.raises(ValueError, match="nesting depth"):
+        parse_limited(file_of(MAX_DEPTH + 1))
 
 
 @pytest.mark.parametrize("depth", [MAX_DEPTH + 1, 1_000_000])

@@ -46,9 +46,10 @@ class Nesting:
 
 def parse_limited(text: str | bytes) -> Any:
     """Like `json.loads`, but a text that is too deep raises `ValueError` too."""
-    data = text if isinstance(text, bytes) else text.encode(errors="replace")
+    if isinstance(text, bytes):
+        text = text.decode(json.detect_encoding(text))
     try:
-        Nesting().check(data)
+        Nesting().check(text.encode(errors="replace"))
     except ProtocolError as error:
         raise ValueError(error) from None
     return json.loads(text)
