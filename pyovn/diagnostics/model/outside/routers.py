@@ -24,7 +24,7 @@ from pyovn.diagnostics.model.network.prefixes import ANY_ADDRESS, MULTICAST, PUB
 from pyovn.diagnostics.model.network.ranges import RangeSet
 from pyovn.diagnostics.model.network.view import ReadNetwork
 from pyovn.diagnostics.model.outside.leases import ON_LINK, leases
-from pyovn.diagnostics.model.outside.segments import Segment, bridged, l2_segment, physical_ports, toward_outside
+from pyovn.diagnostics.model.outside.segments import Segment, bridged, is_on_switch, physical_ports, toward_outside
 from pyovn.schemas import nb, sb
 
 _DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
@@ -129,15 +129,13 @@ def stated_routers(network: ReadNetwork, switch: str) -> list[Router]:
 @remembered
 def routes_onto(network: ReadNetwork, router: Router, switch: str) -> list[PhysicalRoute]:
     """The routes by which a router sends packets to a segment of a logical switch."""
-    segments = {l2_segment(network, port) for port in network.localnets(switch)}
-    return [route for route in routing_table(router) if bridged(network, route.segment) in segments]
+    return [route for route in routing_table(router) if is_on_switch(network, route.segment, switch)]
 
 
 def stated_interfaces(network: ReadNetwork, switch: str) -> list[Interface]:
     """The interfaces that the user's routers have on the segments of a logical switch."""
-    segments = {l2_segment(network, port) for port in network.localnets(switch)}
     interfaces = (each for router in network.outside.router for each in router.interfaces)
-    return [each for each in interfaces if bridged(network, (each.network, each.vlan)) in segments]
+    return [each for each in interfaces if is_on_switch(network, (each.network, each.vlan), switch)]
 
 
 @remembered

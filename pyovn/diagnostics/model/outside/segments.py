@@ -106,3 +106,9 @@ def bridged(network: ReadNetwork, segment: Segment) -> Segment:
 
 def l2_segment(network: ReadNetwork, port: LogicalPort) -> Segment:
     return bridged(network, network.segment(port))
+
+
+def is_on_switch(network: ReadNetwork, segment: Segment, switch: str) -> bool:
+    """Whether a localnet port of a logical switch leads to a segment, or to one that is bridged to it."""
+    wanted = bridged(network, segment)
+    return any(l2_segment(network, port) == wanted for port in network.localnets(switch))
