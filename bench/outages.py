@@ -35,8 +35,11 @@ def soak(options: list[str]) -> tuple[int, Any]:
 def main() -> int:
     options = sys.argv[1:]
     reference = os.environ.get("PYOVN_REFERENCE")
-    if not reference or "--help" in options:
-        sys.exit(__doc__)
+    if "--help" in options:
+        print(__doc__)
+        return 0
+    if not reference:
+        sys.exit("outages: set PYOVN_REFERENCE to the directory where upstream OVN and Open vSwitch are installed")
     status, ours = soak(options)
     _, theirs = soak([*options, "--upstream", reference, "--minutes", "0"])
     print(json.dumps({"ours": ours, "reference": theirs}))

@@ -113,11 +113,14 @@ class Soak:
         self._claims = claims
 
     def _outages(self, name, began, *bounds):
-        """Wait until all traffic flows. Returns the longest outages of open and of new connections since `began`."""
+        """Wait until all traffic flows. Returns the longest outages of open and of new connections since `began`,
+        including those of the traffic that is given up.
+        """
         longest = []
         for pulses, bound_s in zip((self._traffic.open, self._traffic.new), bounds):
+            watched = list(pulses)
             self._await_answers(name, pulses)
-            seconds, victim = max((pulse.longest_silence_s(began), pulse.name) for pulse in pulses)
+            seconds, victim = max((pulse.longest_silence_s(began), pulse.name) for pulse in watched)
             self._complain(
                 [f"{name}: {victim} was out for {seconds:.1f} s, which is more than {bound_s} s"] * (seconds > bound_s)
             )
