@@ -113,18 +113,20 @@ class Soak:
         self._claims = claims
 
     def _outages(self, name, began, *bounds):
-        """Wait until all traffic flows. Returns the longest outages of open and of new connections since `began`,
-        including those of the traffic that is given up.
+        """Wait until all traffic flows. Returns the longest outages of open and of new connections since `began`.
+
+        The outage is infinite if some traffic has been given up.
         """
         longest = []
         for pulses, bound_s in zip((self._traffic.open, self._traffic.new), bounds):
-            watched = list(pulses)
+            count = len(pulses)
             self._await_answers(name, pulses)
-            seconds, victim = max((pulse.longest_silence_s(began), pulse.name) for pulse in watched)
+            is_given_up = len(pulses) < count
+            seconds, victim = max((pulse.longest_silence_s(began), pulse.name) for pulse in pulses)
             self._complain(
                 [f"{name}: {victim} was out for {seconds:.1f} s, which is more than {bound_s} s"] * (seconds > bound_s)
             )
-            longest.append(seconds)
+            longest.append(float("inf") if is_given_up else seconds)
         return longest
 
     def _await_answers(self, name, pulses):
