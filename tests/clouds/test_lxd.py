@@ -128,7 +128,7 @@ def test_peering_connects_two_networks_without_nat(site, cloud, private, routed)
 
 
 def test_another_member_takes_over_a_gateway_that_loses_its_cables(site, cloud, private):
-    gateway = eventually(lambda: cloud.gateway_of("private"))
+    gateway = cloud.await_preferred_gateway("private")
     container = next(each for each, host in zip((private.web, private.db), cloud.hosts) if host is not gateway)
     with site.fabric.cut_off(gateway, "tunnel", "public"):
         site.reaches(container, WORLD, "tcp/22", site.outside, seen_as=private.snat)
@@ -156,7 +156,7 @@ def test_another_member_takes_over_when_the_card_behind_a_linux_bridge_is_dead(s
             site.reaches(container, WORLD, "tcp/22", site.outside, seen_as=snat)
 
     reach_the_world()
-    gateway = eventually(lambda: cloud.gateway_of("bridged"))
+    gateway = cloud.await_preferred_gateway("bridged")
     with site.fabric.cut_off(gateway, "second"):
         eventually(lambda: cloud.gateway_of("bridged") not in (gateway, None))
         reach_the_world()

@@ -10,6 +10,7 @@ from tests.clouds.machines import Machine
 from tests.clouds.ovn import NORTHBOUND, Central, Host
 from tests.clouds.site import UPLINK, UPLINK6, WORLD
 from tests.integration.needs import DEBIAN
+from tests.waiting import eventually
 
 ROUTED = "203.0.113.0/24"
 """The addresses that the physical router expects behind the uplink, besides those of the uplink's own subnet."""
@@ -137,3 +138,19 @@ class Cluster:
         """The host that has claimed the network's gateway port; None if there is none."""
         name = self.query(f"networks/{network}/state")["ovn"]["chassis"]
         return next((host for host in self.hosts if host.hostname == name), None)
+
+    def await_preferred_gateway(self, network):
+        """Wait until a network's gateway port is on the host with the highest priority, and return that host.
+
+        LXD creates the uplink's bridge after the port. A host that notices this leaves the port to another for a while.
+        """
+        nbctl = self.central.nbctl
+        address = self.query(f"networks/{network}")["config"]["volatile.network.ipv4.address"]
+        port = f"Logical_Router_Port 'networks{{>=}}{address}/24'"
+        group = nbctl(f"--bare --columns=ha_chassis_group find {port}")
+        members = nbctl(f"--bare --columns=ha_chassis list HA_Chassis_Group {group}").split()
+        best = max(members, key=lambda member: int(nbctl(f"get HA_Chassis {member} priority")))
+        chassis = nbctl(f"--bare --columns=chassis_name list HA_Chassis {best}")
+        host = next(host for host in self.hosts if host.chassis == chassis)
+        eventually(lambda: self.gateway_of(network) is host)
+        return host
