@@ -25,7 +25,7 @@ from pyovn.controller.ref_chassis import DISAGREEING, lists_host, ref_chassis
 from pyovn.core.machine import NEVER
 from pyovn.logical.hosts import GATEWAY_TYPES, Member, by_preference
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
-from pyovn.packet.bfd_session import CONCATENATED, DIAGNOSTICS
+from pyovn.packet.bfd_session import ADMINISTRATIVE, CONCATENATED, DIAGNOSTICS
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports
@@ -256,6 +256,13 @@ def has_yielded(db: Engine, chassis: str) -> bool:
     """Whether another gateway signals that it leaves its ports to the others. Every switch then skips it."""
     signal = DIAGNOSTICS[CONCATENATED]
     return any(row.bfd_status.get("remote_diagnostic") == signal for row in interfaces_to(db, chassis))
+
+
+@query
+def claims_to_be_down(db: Engine, chassis: str) -> bool:
+    """Whether this host's switch tells a chassis that it is down (`bfd/standby`), although the tunnel stays live."""
+    signal = DIAGNOSTICS[ADMINISTRATIVE]
+    return any(row.bfd_status.get("diagnostic") == signal for row in interfaces_to(db, chassis))
 
 
 def is_available(db: Engine, chassis: str) -> bool:

@@ -3,7 +3,7 @@
 There is a bit for each *role*: a gateway and a set of physical networks. It says that the gateway does not keep this
 host from serving ports on those networks. For example, a router prefers gw1 to gw2, and gw2 to gw3. Its flows on gw3
 need the bits of gw1 and gw2, which are set while these are down or have handed over to gw3. They also need gw3's own
-bit, which is set unless gw3 yields. A thousand routers on five gateways thus need five bits.
+bit, which is set unless gw3 yields or claims to be down. A thousand routers on five gateways thus need five bits.
 
 The bits are in the unused halves of the two registers for conntrack zones. A table that needs them loads them if they
 are missing. They are cleared before each recirculation, because its id stands for all registers: a takeover would
@@ -20,7 +20,7 @@ from itertools import islice
 from typing import NamedTuple
 
 from pyovn.controller.binding.duties import ALL_PARTNERS
-from pyovn.controller.binding.ha import ALL_PEERS, interfaces_to, is_available, is_yielding
+from pyovn.controller.binding.ha import ALL_PEERS, claims_to_be_down, interfaces_to, is_available, is_yielding
 from pyovn.controller.binding.leader import hands_over
 from pyovn.controller.facts import GATEWAY
 from pyovn.controller.host.chassis import chassis_ref
@@ -118,7 +118,7 @@ def _rivals(db: Engine, role: Role) -> tuple[str, ...] | None:
     if role.gateway:
         preferred = db.find(sb.Chassis, "name", role.gateway)
         return tuple(chassis for chassis in preferred if not hands_over(db, chassis, ours, networks))
-    if is_yielding(db):
+    if is_yielding(db) or any(claims_to_be_down(db, chassis) for chassis in _witnesses(db)):
         return None
     return tuple(chassis for chassis in ALL_PARTNERS(db, "") if hands_over(db, ours, chassis, networks))
 

@@ -110,6 +110,29 @@ def test_standby_that_is_cut_off_does_not_answer_for_the_router_without_its_cont
     assert len(replies) == 1
 
 
+def test_gateway_whose_switch_claims_to_be_down_leaves_the_router_to_a_standby_with_upstreams_controller():
+    site = Site(db1="gw1")
+    site.net.stop("gw2", "ovn-controller")
+    site.net.must("c1", "ovn-sbctl remove Chassis gw2 other_config is-pyovn")
+    site.net.wait(1)
+    before = flows(site, "gw1")
+    site.net.must("gw1", "ovs-appctl bfd/standby 60 ovn-gw2-0")
+    site.net.wait(2)
+    assert changed_tables(before, flows(site, "gw1")) == {Table.LOAD_RESIDENCE}
+
+    site.net.must("outside", "ip neigh flush dev eth0")
+    with (
+        site.net.capture("outside", "arp.op == 2 && arp.spa == 172.16.0.20") as replies,
+        site.net.capture("outside", "ip4.src == 10.0.2.2") as leaked,
+    ):
+        assert site.lost(1, None, INBOUND, OWN_OUT) == [0, 0]
+    assert (len(replies), len(leaked)) == (1, 0)
+
+    site.net.must("gw1", "ovs-appctl bfd/standby 0")
+    site.net.wait(2)
+    assert flows(site, "gw1") == before
+
+
 def test_router_for_which_no_bit_is_left_fails_over_with_ordinary_flows(monkeypatch):
     monkeypatch.setattr(hot_standby, "FIRST_ROLE", hot_standby.POSITIONS - 2)
     site = Site(db1="c1")
