@@ -13,6 +13,7 @@ from tests.northd.reference import central, program
 from tests.northd.stores import Pair, restart_differences
 
 LAST = "ovn-last-tunnel-key"
+OWN = "ovn-tunnel-key"
 
 
 def with_host(encap="geneve", **columns):
@@ -217,15 +218,18 @@ def test_upstream_northd_keeps_the_positions_and_ours_continues_after_its_keys()
         for command in commands:
             node.shell(f"ovn-nbctl --wait=sb {command}")
         (row,) = node.dump("nb")["Logical_Switch"].values()
-        return dict(row["external_ids"][1])[LAST], {
+        return dict(row["external_ids"][1]), {
             row["logical_port"]: row["tunnel_key"] for row in node.dump("sb")["Port_Binding"].values()
         }
 
     ours = str(Path(sys.executable).with_name("ovn-northd"))
     with central() as node:
         node.shell("ovn-sbctl chassis-add hv geneve 192.0.2.1")
-        assert turn(ours, ["ls-add sw -- lsp-add sw a"]) == ("1", {"a": 1})
-        assert turn(program("ovn-northd"), ["lsp-add sw b", "lsp-add sw c", "lsp-del b"]) == ("1", {"a": 1, "c": 3})
+        assert turn(ours, ["ls-add sw -- lsp-add sw a"]) == ({LAST: "1", OWN: "1"}, {"a": 1})
+        assert turn(program("ovn-northd"), ["lsp-add sw b", "lsp-add sw c", "lsp-del b"]) == (
+            {LAST: "1", OWN: "1"},
+            {"a": 1, "c": 3},
+        )
         assert [dict(row["external_ids"][1])[LAST] for row in node.dump("nb")["NB_Global"].values()] == ["1"]
-        assert turn(ours, ["lsp-add sw d"]) == ("4", {"a": 1, "c": 3, "d": 4})
+        assert turn(ours, ["lsp-add sw d"]) == ({LAST: "4", OWN: "1"}, {"a": 1, "c": 3, "d": 4})
         assert not re.findall(r"\|(?:WARN|ERR)\|(?!terminating).*", (node.folder / "northd.log").read_text())
