@@ -6,7 +6,8 @@ import re
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from pyovn.core.mistake import Mistake
+from pyovn.cli.nbctl.matches import ALLOW_INVALID, IS_INVALID
+from pyovn.core.mistake import Failed, Mistake
 from pyovn.lab.compute import VM_ACTIONS, Compute
 from pyovn.lab.dry_run import DryRun
 from pyovn.lab.names import SHORT_NAME
@@ -130,13 +131,23 @@ def build(topology: Topology, cloud: Compute, progress: Progress = lambda text: 
             if not cloud.has(name):
                 raise Mistake(f'"{line}" does not begin with a host or VM; the hosts are {", ".join(cloud.hosts())}')
             cloud.sync()
-            cloud.must(name, command)
+            _replay(cloud, name, command)
     cloud.sync()
     if isinstance(cloud, Network):
         cloud.await_elections()
     for name, settings in topology.cables.items():
         with at(lines, "cable", name):
             cloud.cable(name, *settings.split())
+
+
+def _replay(cloud: Compute, name: str, command: str) -> None:
+    """Run a command of the file. One that 26.3.12 has saved can add a rule that `ovn-nbctl` now refuses."""
+    try:
+        cloud.must(name, command)
+    except Failed as failure:
+        if IS_INVALID not in str(failure):
+            raise
+        cloud.must(name, f"(export {ALLOW_INVALID}=1\n{command}\n)")
 
 
 def _add_hosts(topology: Topology, cloud: Compute, progress: Progress) -> None:

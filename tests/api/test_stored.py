@@ -54,6 +54,13 @@ def test_stored_topology_and_check_files_load(name):
     assert [each["line"] for each in results if each["result"] != "ok"] == [6, 7]
 
 
+def test_topology_file_that_has_recorded_a_faulty_drop_rule_loads_with_that_rule():
+    net = load(DATA / "faulty_rule.toml")
+    assert [(acl.match, acl.action) for acl in net.rows(nb.ACL)] == [("udp.dst == 53 &&", "drop")]
+    assert "udp.dst == 53 &&" in net.sh("node1", "pyovn problems").out
+    assert net.sh("node1", "ovn-nbctl acl-add web to-lport 200 'udp.dst == 67 &&' drop").status == 1
+
+
 def stored_lab(name, directory):
     path = directory / name
     path.write_bytes(gzip.decompress((DATA / f"{name}.gz").read_bytes()))
