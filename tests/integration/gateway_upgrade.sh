@@ -58,21 +58,26 @@ finish_controller() {
 }
 
 begin_probes() { # twenty a second, whether or not they are answered
-    ip netns exec "$ID-out" ping -q -i 0.05 -w 600 172.168.0.205 >"$DIR/probes" &
+    ip netns exec "$ID-out" ping -n -i 0.05 -w 600 172.168.0.205 >"$DIR/probes" &
     probing=$!
     echo $probing >"$DIR/central/probes.pid"
+}
+
+# ping's own count includes the replies that have left without NAT.
+losses() { # DESTINATION
+    awk -v sender="$1:" '$4 == sender && !/DUP/ { replies++ } /transmitted/ { print $1 - replies }'
 }
 
 end_probes() {
     rm "$DIR/central/probes.pid"
     kill -INT $probing
     wait $probing || true
-    awk '/transmitted/ { print "lost in all: " $1 - $4 " of " $1 }' "$DIR/probes"
+    echo "lost in all: $(losses 172.168.0.205 <"$DIR/probes") of $(awk '/transmitted/ { print $1 }' "$DIR/probes")"
 }
 
 count_losses() { # SOURCE DESTINATION
     ip netns exec "$ID-out" ping -q -c 1 -w 15 -I "$1" "$2" >/dev/null || true
-    ip netns exec "$ID-out" ping -q -c 100 -i 0.05 -W 10 -I "$1" "$2" | awk '/transmitted/ { print "lost without a controller: " $1 - $4 }'
+    echo "lost without a controller: $(ip netns exec "$ID-out" ping -n -c 100 -i 0.05 -W 10 -I "$1" "$2" | losses "$2")"
 }
 
 link_processes() {
