@@ -119,24 +119,25 @@ class Soak:
         """
         longest = []
         for pulses, bound_s in zip((self._traffic.open, self._traffic.new), bounds):
-            count = len(pulses)
-            self._await_answers(name, pulses)
-            is_given_up = len(pulses) < count
+            have_all_answered = self._await_answers(name, pulses)
             seconds, victim = max((pulse.longest_silence_s(began), pulse.name) for pulse in pulses)
             self._complain(
                 [f"{name}: {victim} was out for {seconds:.1f} s, which is more than {bound_s} s"] * (seconds > bound_s)
             )
-            longest.append(float("inf") if is_given_up else seconds)
+            longest.append(seconds if have_all_answered else float("inf"))
         return longest
 
     def _await_answers(self, name, pulses):
-        """Give up the traffic that is broken for good."""
+        """Give up the traffic that is broken for good. Returns whether all of it has answered."""
+        have_all_answered = True
         for pulse in list(pulses):
             try:
                 pulse.await_answer()
             except AssertionError as error:
                 self._complain([f"{name}: {error}"])
                 pulses.remove(pulse)
+                have_all_answered = False
+        return have_all_answered
 
     def _complain(self, lines):
         for line in lines:
