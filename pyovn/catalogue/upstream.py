@@ -48,6 +48,12 @@ class Difference(Enum):
         "leaves the backend's address in a fragmented reply through a gateway port",
         ("lr_out_undnat", 119),
     )
+    INVALID_WITHOUT_NAT = (
+        NORTHD,
+        "lets a packet that conntrack finds invalid leave a gateway port with its private address",
+        ("lr_out_delivery", 120),
+        ("lr_out_delivery", 121),
+    )
     LOCALNET_STATE = (
         NORTHD,
         "26.03 applies to-lport ACLs at a localnet port with the sender's conntrack state",

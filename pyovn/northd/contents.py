@@ -212,6 +212,7 @@ TRANSLATION: tuple[Callable[[Engine, Nat], Iterator[Flow]], ...] = (
     nat_flows.dnat_flows,
     nat_flows.undnat_flows,
     nat_flows.snat_flows,
+    nat_flows.invalid_packets,
     nat_flows.gateway_port_conntrack,
     nat_flows.local_destinations,
     nat_flows.hairpin,

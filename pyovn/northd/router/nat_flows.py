@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pyovn.northd.chassis_features import INNER_SOURCE, announced_by_all
 from pyovn.northd.copp import controller_meter
-from pyovn.northd.flow import DROP, NEXT, Flow
+from pyovn.northd.flow import DROP, NEXT, OUTPUT, Flow
 from pyovn.northd.global_options import is_on
 from pyovn.northd.load_balancers import has_vips
 from pyovn.northd.pipeline import Stage
@@ -26,6 +26,8 @@ CONDITIONAL = 300
 USE_SNAT_ZONE = "flags.use_snat_zone"
 AT_GATEWAY_PORT = 128
 """The priority offset that puts rules at a distributed gateway port before those of a gateway router."""
+UNTRANSLATED = 120
+"""The priority of the flows that drop invalid packets instead of delivering them."""
 
 
 def gateway_router_conntrack(db: Engine, router: Router) -> Iterator[Flow]:
@@ -175,6 +177,27 @@ def snat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
             )
             actions = f"ct_snat_in_czone({source});"
     yield Flow(Stage.LR_OUT_SNAT, priority, match, _set_source_mac(nat) + actions, hint=nat.uuid)
+
+
+def invalid_packets(db: Engine, nat: Nat) -> Iterator[Flow]:
+    """At a gateway chassis, drop the packets that SNAT has left untranslated because conntrack finds them invalid.
+
+    For example, a router moves between a ping and its reply. The reply would then leave with the VM's private address.
+
+    A subnet also contains the router's own addresses, whose ICMP and ND are invalid but right. So only its TCP is
+    dropped. Replies are also invalid where their requests are not committed, as with distributed NAT.
+    """
+    if nat.port is None or nat.mac or nat.stateless or not nat.translates_sources:
+        return
+    if uses_common_zone(db, nat) or not names_zones(db) or not is_on(db, GlobalOptions.use_ct_inv_match):
+        return
+    protocol = "tcp" if nat.kind == "snat" else "ip"
+    match = f"{protocol} && {nat.ip}.src == {_logical_ip(nat)}{_outbound(nat, distributed_too=False)} && ct.inv"
+    if nat.exempted:
+        exempted = f"{match} && {nat.ip}.dst == ${nat.exempted}"
+        yield Flow(Stage.LR_OUT_DELIVERY, UNTRANSLATED + 1, exempted, OUTPUT, hint=nat.uuid)
+    match += _allowed_ips(nat, "dst") + _condition(nat)
+    yield Flow(Stage.LR_OUT_DELIVERY, UNTRANSLATED, match, DROP, hint=nat.uuid)
 
 
 def gateway_port_conntrack(db: Engine, nat: Nat) -> Iterator[Flow]:

@@ -24,6 +24,8 @@ from pyovn.schemas.sb_settings import FlowIds
 OWN_FLOWS = frozenset(flow for difference in Difference for flow in difference.own_flows)
 """The stage names and priorities of the flows that only pyovn's ovn-northd makes."""
 _PRIORITIES = frozenset(priority for _, priority in OWN_FLOWS)
+_GUARDS = (*Difference.FORGED_HEALTH_CHECK.own_flows, *Difference.INVALID_WITHOUT_NAT.own_flows)
+"""Nearly every network has these flows, and only forged or invalid packets meet them."""
 
 
 def own_flows(flows: Iterable[sb.LogicalFlow], acls: Iterable[nb.ACL]) -> set[str]:
@@ -32,8 +34,7 @@ def own_flows(flows: Iterable[sb.LogicalFlow], acls: Iterable[nb.ACL]) -> set[st
     """
     ignored = _ignored_hints(acls)
     own = [flow for flow in flows if _is_own(flow, ignored) or ORIGINAL_MATCH in flow.tags]
-    # Every switch has the flow against forged health checks, which no honest machine meets.
-    return {flow.uuid for flow in own if _place(flow) not in Difference.FORGED_HEALTH_CHECK.own_flows}
+    return {flow.uuid for flow in own if _place(flow) not in _GUARDS}
 
 
 def without_own_flows(southbound: Fetch, acls: Iterable[nb.ACL]) -> Fetch:
