@@ -63,3 +63,22 @@ def test_reply_to_an_exempted_address_needs_no_connection():
 def test_pings_that_need_no_translation_are_answered_with_snat_for_all_sources(address):
     net = network_with(FLOATING_IP, "lr-nat-add r1 snat 172.16.0.10 0.0.0.0/0")
     assert net.sh("outside", f"{PING} {address}").status == 0
+
+
+def test_why_explains_the_lost_reply_of_a_ping_that_has_bypassed_the_gateway():
+    net = network_with(FLOATING_IP)
+    net.switch("office", "10.0.9.0/24")
+    net.vm("client", "office", host="compute")
+    net.router("r2", "office")
+    for command in (
+        "lrp-add r1 r1-r2 0a:00:00:00:01:01 10.0.5.1/24 peer=r2-r1",
+        "lrp-add r2 r2-r1 0a:00:00:00:02:01 10.0.5.2/24 peer=r1-r2",
+        "lrp-add r2 r2-outside 0a:00:00:00:02:02 172.16.0.12/24",
+        "lsp-add-router-port outside outside-r2 r2-outside -- lrp-set-gateway-chassis r2-outside gw",
+        "lr-route-add r2 10.0.1.0/24 10.0.5.1 -- lr-route-add r1 10.0.9.0/24 172.16.0.12",
+    ):
+        net.must("compute", f"ovn-nbctl {command}")
+    net.sync()
+    assert net.sh("client", f"{PING} 10.0.1.2").status == 1
+    answer = net.sh("compute", "pyovn why client vm1 icmp")
+    assert (answer.status, "router r1 has not seen the request" in answer.out) == (1, True)
