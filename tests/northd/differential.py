@@ -350,8 +350,10 @@ def essential_differences(history: History) -> list[str]:
 
 def differences(theirs: Iterable[str], ours: Iterable[str]) -> list[str]:
     """The rows that only one side has, marked `-` for upstream and `+` for pyovn."""
-    missing = Counter(theirs) - Counter(ours)
-    extra = Counter(ours) - Counter(theirs)
+    their_rows = Counter(theirs)
+    our_rows = Counter(ours)
+    missing = their_rows - our_rows
+    extra = our_rows - their_rows
     return sorted(
         [f"- {line}" for line in missing.elements()] + [f"+ {line}" for line in extra.elements()],
         key=lambda line: line[2:],

@@ -328,3 +328,6 @@ ON_TAKING_OVER: Excuses = {
     for table, excuses in EXCUSES.items()
 }
 """The differences accepted when one ovn-northd takes over from the other. Existing hints and port keys must be kept."""
+
+ON_HANDING_BACK: Excuses = ON_TAKING_OVER | {"Logical_Flow": EXCUSES["Logical_Flow"]}
+"""Upstream's ovn-northd writes all hints again when it takes over from another version."""

@@ -32,7 +32,14 @@ from tests.northd.differential import (
     reference_history,
     run_steps,
 )
-from tests.northd.leeway import ON_TAKING_OVER, Excuses, in_common, unexplained_differences, with_upstream_faults
+from tests.northd.leeway import (
+    ON_HANDING_BACK,
+    ON_TAKING_OVER,
+    Excuses,
+    in_common,
+    unexplained_differences,
+    with_upstream_faults,
+)
 from tests.northd.networks import NETWORKS, commands
 from tests.northd.random_dynamic import random_dynamic_commands
 from tests.northd.random_functions import random_function_commands
@@ -121,21 +128,22 @@ def test_takeover_between_pyovn_and_upstream_northd_rewrites_no_rows(seed: int) 
         "import sys; from pyovn.programs.ovn_northd import main; from tests.northd.leeway import with_upstream_faults"
     )
     ours = (sys.executable, "-c", f"{imports}; sys.exit(with_upstream_faults()(main)())")
+    theirs = (str(program("ovn-northd")),)
     with central() as node:
         node.settle()
         for command in random_history(seed, IN_ONE, new_database(nb)):
             node.execute(command)
         node.settle()
         node.recompute()
-        for next_one in (ours, (str(program("ovn-northd")),)):
+        for next_one, excuses in ((ours, ON_TAKING_OVER), (theirs, ON_HANDING_BACK)):
             before = written(node)
             node.end_northd()
             node.start_northd(*next_one)
             node.settle()
-            assert not rewritten(before, written(node), node.dump("nb"))
+            assert not rewritten(before, written(node), node.dump("nb"), excuses)
 
 
-def rewritten(before: Dump, after: Dump, northbound: Dump, excuses: Excuses = ON_TAKING_OVER) -> list[str]:
+def rewritten(before: Dump, after: Dump, northbound: Dump, excuses: Excuses) -> list[str]:
     """The southbound rows that changed between two dumps in a way that `excuses` does not accept."""
     tables = [(before[table], after[table]) for table in after]
     changed = {uuid for old, new in tables for uuid in {*old, *new} if old.get(uuid) != new.get(uuid)}
