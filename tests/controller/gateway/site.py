@@ -13,6 +13,7 @@ COPY = "ovn-copy-connections=true"
 OFF = ("ovn-uplink-failover=false", "ovn-copy-connections=false")
 """With these settings, a gateway behaves as upstream's does."""
 CARDS = {"outside": "eth1", "second": "eth2"}
+PING_END_S = 30
 
 TOPOLOGY = """
 hosts: [{hosts}]
@@ -128,8 +129,13 @@ class Site:
             event()
         self.net.wait(max(0, ends_at - self.net.now))
 
-        losses = []
-        for number, path in enumerate(paths):
-            received = re.search(r"(\d+) received", self.net.must(path.sender, f"cat /tmp/ping{number}"))
-            losses.append((count - int(received[1])) / self.pings_a_second)
-        return losses
+        received = [self._await_count(path.sender, f"/tmp/ping{number}") for number, path in enumerate(paths)]
+        return [(count - replies) / self.pings_a_second for replies in received]
+
+    def _await_count(self, sender, file):
+        """The number of replies in the output of ping, which ends later if a reply has been slow."""
+        for _ in range(PING_END_S):
+            if received := re.search(r"(\d+) received", self.net.must(sender, f"cat {file}")):
+                return int(received[1])
+            self.net.wait(1)
+        raise AssertionError(f"the ping of {sender} has not ended")
