@@ -1,4 +1,4 @@
-"""A packet that conntrack cannot translate never leaves a gateway with its private address."""
+"""A gateway chassis drops the replies that conntrack cannot translate, instead of sending their private address."""
 
 from __future__ import annotations
 
