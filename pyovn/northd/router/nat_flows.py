@@ -45,6 +45,13 @@ def uses_common_zone(db: Engine, nat: Nat) -> bool:
     return nat.port is not None and is_on(db, GlobalOptions.use_common_zone)
 
 
+def _has_own_conntrack(db: Engine, nat: Nat) -> bool:
+    """Whether a rule translates sources at a gateway port, in a conntrack zone that its flows can name."""
+    if nat.port is None or nat.stateless or not nat.translates_sources:
+        return False
+    return not uses_common_zone(db, nat) and names_zones(db)
+
+
 def _inbound(nat: Nat) -> str:
     """A match suffix for packets that enter by the rule's gateway port."""
     if nat.port is None:
@@ -143,6 +150,11 @@ def _logical_ip(nat: Nat) -> str:
     return nat.internal.address if is_host else nat.internal.cidr
 
 
+def _from_inside(nat: Nat) -> str:
+    """A match for packets from the rule's internal addresses, on the chassis and port where they get SNAT."""
+    return f"{nat.ip}.src == {_logical_ip(nat)}{_outbound(nat, distributed_too=True)}"
+
+
 def source_priority(nat: Nat) -> int:
     """The priority of a rule's SNAT flow.
 
@@ -159,7 +171,7 @@ def snat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
     if not nat.translates_sources:
         return
     priority = source_priority(nat)
-    match = f"ip && {nat.ip}.src == {_logical_ip(nat)}{_outbound(nat, distributed_too=True)}"
+    match = f"ip && {_from_inside(nat)}"
     if nat.exempted:
         yield Flow(Stage.LR_OUT_SNAT, priority + 2, f"{match} && {nat.ip}.dst == ${nat.exempted}", NEXT, hint=nat.uuid)
 
@@ -187,12 +199,10 @@ def invalid_packets(db: Engine, nat: Nat) -> Iterator[Flow]:
     A subnet also contains the router's own addresses, whose ICMP and ND are invalid but right. So only its TCP is
     dropped. Replies are also invalid where their requests are not committed, as with distributed NAT.
     """
-    if nat.port is None or nat.mac or nat.stateless or not nat.translates_sources:
-        return
-    if uses_common_zone(db, nat) or not names_zones(db) or not is_on(db, GlobalOptions.use_ct_inv_match):
+    if nat.mac or not _has_own_conntrack(db, nat) or not is_on(db, GlobalOptions.use_ct_inv_match):
         return
     protocol = "tcp" if nat.kind == "snat" else "ip"
-    match = f"{protocol} && {nat.ip}.src == {_logical_ip(nat)}{_outbound(nat, distributed_too=False)} && ct.inv"
+    match = f"{protocol} && {_from_inside(nat)} && ct.inv"
     if nat.exempted:
         exempted = f"{match} && {nat.ip}.dst == ${nat.exempted}"
         yield Flow(Stage.LR_OUT_DELIVERY, UNTRANSLATED + 1, exempted, OUTPUT, hint=nat.uuid)
@@ -205,16 +215,15 @@ def gateway_port_conntrack(db: Engine, nat: Nat) -> Iterator[Flow]:
 
     SNAT must not translate replies in connections that began outside, so conntrack has to know these connections too.
     """
-    if nat.port is None or nat.stateless or not nat.translates_sources or uses_common_zone(db, nat):
+    if nat.port is None or not _has_own_conntrack(db, nat):
         return
     config = router(db, nat.router)
-    if not names_zones(db) or config is None or RouterOptions.ct_commit_all(config.options):
+    if config is None or RouterOptions.ct_commit_all(config.options):
         return
 
     zone = "snat" if nat.kind == "snat" else "dnat"
     offset = 0 if nat.kind == "snat" else 5
-    outwards = f"ip && {nat.ip}.src == {_logical_ip(nat)}{_outbound(nat, distributed_too=True)}"
-    outwards += _allowed_ips(nat, "dst") + _condition(nat)
+    outwards = f"ip && {_from_inside(nat)}" + _allowed_ips(nat, "dst") + _condition(nat)
     yield Flow(Stage.LR_OUT_POST_UNDNAT, 70 + offset, outwards + NOT_A_REPLY, f"ct_next({zone});")
 
     inwards = f"ip && {nat.ip}.dst == {_logical_ip(nat)} && inport == {nat.port.json} && {resident(nat.resident_port)}"
