@@ -67,6 +67,9 @@ class DryRun(Compute):
         self.lines.append((host, line))
         return Outcome()
 
+    def replay(self, host: str, line: str) -> str:
+        return self.sh(host, line).err
+
     def read_file(self, host: str, path: str) -> bytes:
         raise FileError("No such file or directory")
 

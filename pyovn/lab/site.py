@@ -10,6 +10,7 @@ from functools import wraps
 from threading import RLock
 from typing import Concatenate
 
+from pyovn.cli.nbctl.matches import ALLOW_INVALID
 from pyovn.core.mistake import Failed
 from pyovn.lab.link import Link
 from pyovn.lab.underlay import UPLINK
@@ -113,9 +114,18 @@ class LabSite(ABC):
     def must(self, host: str, line: str) -> str:
         """Run a command line that must succeed; returns its output."""
         outcome = self.sh(host, line)
-        if outcome.status:
-            raise Failed(f"{host}# {line}: {outcome.err or outcome.out}")
+        _check(outcome, host, line)
         return outcome.out
+
+    def replay(self, host: str, line: str) -> str:
+        """Run a command line of a file, which must succeed; returns its warnings.
+
+        A file may have recorded a drop rule that does not parse. Here `ovn-nbctl` only warns of that.
+        """
+        outcome = self.sh(host, f"export {ALLOW_INVALID}=1; {line}")
+        self.sh(host, f"unset {ALLOW_INVALID}")
+        _check(outcome, host, line)
+        return outcome.err
 
     def nbctl(self, *words: str) -> str:
         """Run ovn-nbctl on the central node; returns its output."""
@@ -151,3 +161,8 @@ class LabSite(ABC):
             "ovs-vsctl set open_vswitch . "
             + shlex.join(f"external_ids:{key}={value}" for key, value in settings.items()),
         )
+
+
+def _check(outcome: Outcome, host: str, line: str) -> None:
+    if outcome.status:
+        raise Failed(f"{host}# {line}: {outcome.err or outcome.out}")

@@ -6,8 +6,7 @@ import re
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from pyovn.cli.nbctl.matches import ALLOW_INVALID, IS_INVALID
-from pyovn.core.mistake import Failed, Mistake
+from pyovn.core.mistake import Mistake
 from pyovn.lab.compute import VM_ACTIONS, Compute
 from pyovn.lab.dry_run import DryRun
 from pyovn.lab.names import SHORT_NAME
@@ -100,7 +99,12 @@ def _check_size(topology: Topology) -> None:
                 raise Mistake(f"a network has at most {MAX_PARTS:,} {what}, not {count:,}")
 
 
-def build(topology: Topology, cloud: Compute, progress: Progress = lambda text: None) -> None:
+def build(
+    topology: Topology,
+    cloud: Compute,
+    progress: Progress = lambda text: None,
+    warn: Callable[[str], None] = lambda text: None,
+) -> None:
     """Create the topology's hosts, switches, VMs and routers, run its commands, and set its cables."""
     lines = topology.lines
     # The lab's tunnels have room for the VMs' usual MTU, and its chassis have the names of their hosts.
@@ -131,23 +135,14 @@ def build(topology: Topology, cloud: Compute, progress: Progress = lambda text: 
             if not cloud.has(name):
                 raise Mistake(f'"{line}" does not begin with a host or VM; the hosts are {", ".join(cloud.hosts())}')
             cloud.sync()
-            _replay(cloud, name, command)
+            if warnings := cloud.replay(name, command):
+                warn(f"{name}# {command}: {warnings.strip()}")
     cloud.sync()
     if isinstance(cloud, Network):
         cloud.await_elections()
     for name, settings in topology.cables.items():
         with at(lines, "cable", name):
             cloud.cable(name, *settings.split())
-
-
-def _replay(cloud: Compute, name: str, command: str) -> None:
-    """Run a command of the file. One that 26.3.12 has saved can add a rule that `ovn-nbctl` now refuses."""
-    try:
-        cloud.must(name, command)
-    except Failed as failure:
-        if IS_INVALID not in str(failure):
-            raise
-        cloud.must(name, f"(export {ALLOW_INVALID}=1\n{command}\n)")
 
 
 def _add_hosts(topology: Topology, cloud: Compute, progress: Progress) -> None:

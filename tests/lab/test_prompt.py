@@ -125,6 +125,15 @@ def test_empty_topology_file_gets_a_warning(tmp_path, capsys):
     assert "a.toml is empty" in capsys.readouterr().err
 
 
+def test_faulty_drop_rule_in_a_topology_file_gets_a_warning_and_its_line_runs_once(tmp_path, capsys):
+    line = "node1 ovn-nbctl ls-add web && ovn-nbctl acl-add web to-lport 100 'udp.dst == 53 &&' drop"
+    (tmp_path / "a.toml").write_text(f'hosts = 1\ncommands = ["{line}"]\n')
+    assert run_pyovn("lab", [str(tmp_path / "a.toml"), "-c", "ovn-nbctl acl-list web"]) == 0
+    printed = capsys.readouterr()
+    assert "(udp.dst == 53 &&) drop" in printed.out
+    assert "ACL: the match is invalid" in printed.err
+
+
 @pytest.mark.parametrize(
     ("line", "printed"),
     [

@@ -12,7 +12,6 @@ if TYPE_CHECKING:
 
     from pyovn.cli.ctl.rows import Row, Rows
 
-IS_INVALID = "the match is invalid"
 ALLOW_INVALID = "PYOVN_ALLOW_INVALID_MATCH"
 """The environment variable that turns the refusal into a warning."""
 
@@ -36,12 +35,13 @@ def _refuse_invalid(nb: Rows, table: str, match: str) -> None:
         return
     text, error = invalid[0]
     place = f"at `{text}'" if text else "where a condition is missing"
+    refusal = f"{table}: the match is invalid {place}: {error}"
     if nb.env.get(ALLOW_INVALID) == "1":
-        nb.warnings.append(("nbctl", f"{table}: {IS_INVALID} {place}: {error}"))
+        nb.warnings.append(("nbctl", refusal))
     elif _is_of_newer_release(nb):
         nb.warnings.append(("nbctl", f"{table}: pyovn cannot parse the match {place}, but this newer OVN may"))
     else:
-        raise CommandError(f"{table}: {IS_INVALID} {place}: {error}")
+        raise CommandError(refusal)
 
 
 def _is_of_newer_release(nb: Rows) -> bool:

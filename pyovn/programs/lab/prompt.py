@@ -4,7 +4,6 @@ input.
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 from contextlib import closing
 from functools import partial
@@ -26,7 +25,7 @@ from pyovn.lab.unix.shell import Outcome
 from pyovn.programs.lab.lines import read_lines
 from pyovn.programs.lab.output import write_output
 from pyovn.programs.lab.pages import LIMITS, load
-from pyovn.programs.lab.terminal import agrees, progress, refuse
+from pyovn.programs.lab.terminal import agrees, progress, refuse, warn
 from pyovn.topology.file import Topology
 from pyovn.topology.formats import written
 
@@ -45,14 +44,12 @@ def open_prompt(file: str, options: Options, use: Use) -> int:
     except (OSError, PageError, Mistake, Exhausted) as error:
         return refuse(f"{file}: {error.strerror if isinstance(error, OSError) else error}")
     if not topology.content:
-        sys.stderr.write(
-            f"pyovn lab: {printable(file)} is empty, so the network has only two hosts; see `pyovn lab --example`\n"
-        )
+        warn(f"{printable(file)} is empty, so the network has only two hosts; see `pyovn lab --example`")
     try:
         if "real" in options:
             return _use_real(topology, options)
         network = Network()
-        build(topology, network, progress)
+        build(topology, network, progress, warn)
         return use(network, topology, options)
     except (Mistake, Failed) as error:
         return refuse(f"{file}: {error}".removeprefix(": ").strip())
@@ -92,7 +89,7 @@ def _use_real(topology: Topology, options: Options) -> int:
     if "yes" not in options and not agrees(dry_run.lines, dry_run.shells(), uses_own=uses_own, also=also):
         return 1
     with closing(RealNetwork(uses_own=uses_own)) as network:
-        build(topology, network, progress)
+        build(topology, network, progress, warn)
         return converse(network, topology, options)
 
 

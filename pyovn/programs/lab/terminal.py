@@ -55,10 +55,15 @@ def say(text: str) -> None:
     sys.stdout.flush()
 
 
-def refuse(text: str, status: int = 2) -> int:
-    """Print an error; returns the exit status."""
+def warn(text: str) -> None:
+    """Remove the progress line, and print `text` on standard error."""
     progress()
     sys.stderr.write(f"pyovn lab: {_harmless(text)}\n")
+
+
+def refuse(text: str, status: int = 2) -> int:
+    """Print an error; returns the exit status."""
+    warn(text)
     return status
 
 
