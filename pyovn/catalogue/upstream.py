@@ -53,6 +53,8 @@ class Difference(Enum):
         "lets a packet that conntrack finds invalid leave a gateway port with its private address",
         ("lr_out_delivery", 120),
         ("lr_out_delivery", 121),
+        ("lr_out_delivery", 122),
+        ("lr_out_delivery", 123),
     )
     LOCALNET_STATE = (
         NORTHD,

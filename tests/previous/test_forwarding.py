@@ -41,11 +41,11 @@ ANNOUNCED_FLOWS = {
     "26.3.12": re.compile(
         r"priority=109,.*(dl_src|dl_dst)=.* actions=drop|priority=109,.*ls_in_l2_lkup|ls_in_l2_lkup.*priority=109,"
         r"|dl_type=0x88b[56] "
-        r"|priority=120,ct_state=\+inv\+trk,.* actions=drop|actions=drop;.*lr_out_delivery.* && ct\.inv"
+        r"|priority=12[02],ct_state=\+inv\+trk,|lr_out_delivery.* && ct\.inv"
     ),
 }
 """For a previous release, the flows that the next one adds: the drop of the health checks' MAC address, the frames
-between gateways, and the drop of invalid packets at a gateway port.
+between gateways, and those for invalid packets at a gateway port.
 """
 UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 

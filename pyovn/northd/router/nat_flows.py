@@ -15,6 +15,7 @@ from pyovn.northd.router.ct_commit import commits_all, names_zones
 from pyovn.northd.router.force_snat import forced_addresses
 from pyovn.northd.router.gateway import resident
 from pyovn.northd.router.nat import Nat, translates
+from pyovn.northd.router.networks import in_network, inner_networks
 from pyovn.northd.topology import Router, gateway_chassis, has_gateway_port, router
 from pyovn.query import Engine
 from pyovn.schemas.nb import LogicalSwitchPort
@@ -26,8 +27,9 @@ CONDITIONAL = 300
 USE_SNAT_ZONE = "flags.use_snat_zone"
 AT_GATEWAY_PORT = 128
 """The priority offset that puts rules at a distributed gateway port before those of a gateway router."""
-UNTRANSLATED = 120
-"""The priority of the flows that drop invalid packets instead of delivering them."""
+INVALID_OF_SUBNET = 120
+INVALID_OF_FLOATING_IP = 122
+"""The priorities of the flows for invalid packets. A rule's exempted addresses have the next higher one."""
 
 
 def gateway_router_conntrack(db: Engine, router: Router) -> Iterator[Flow]:
@@ -152,7 +154,7 @@ def _logical_ip(nat: Nat) -> str:
 
 def _from_inside(nat: Nat) -> str:
     """A match for packets from the rule's internal addresses, on the chassis and port where they get SNAT."""
-    return f"{nat.ip}.src == {_logical_ip(nat)}{_outbound(nat, distributed_too=True)}"
+    return f"ip && {nat.ip}.src == {_logical_ip(nat)}{_outbound(nat, distributed_too=True)}"
 
 
 def source_priority(nat: Nat) -> int:
@@ -171,7 +173,7 @@ def snat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
     if not nat.translates_sources:
         return
     priority = source_priority(nat)
-    match = f"ip && {_from_inside(nat)}"
+    match = _from_inside(nat)
     if nat.exempted:
         yield Flow(Stage.LR_OUT_SNAT, priority + 2, f"{match} && {nat.ip}.dst == ${nat.exempted}", NEXT, hint=nat.uuid)
 
@@ -192,22 +194,44 @@ def snat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
 
 
 def invalid_packets(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """At a gateway chassis, drop the packets that SNAT has left untranslated because conntrack finds them invalid.
+    """At a gateway chassis, keep private addresses out of the packets that conntrack has found invalid.
 
     For example, a router moves between a ping and its reply. The reply would then leave with the VM's private address.
 
-    A subnet also contains the router's own addresses, whose ICMP and ND are invalid but right. So only its TCP is
-    dropped. Replies are also invalid where their requests are not committed, as with distributed NAT.
+    A floating IP belongs to one VM, so its packets are translated without conntrack. With a shared address, they could
+    enter another VM's connection, so they are dropped. That applies only to TCP, because ICMP errors must get through.
+
+    Distributed NAT is left out. It does not commit the requests to a private address, so all their replies are invalid.
     """
     if nat.mac or not _has_own_conntrack(db, nat) or not is_on(db, GlobalOptions.use_ct_inv_match):
         return
-    protocol = "tcp" if nat.kind == "snat" else "ip"
-    match = f"{protocol} && {_from_inside(nat)} && ct.inv"
+    if nat.kind != "snat":
+        priority = INVALID_OF_FLOATING_IP
+        match = f"ip && {nat.ip}.src == {nat.internal.address}"
+        actions = f"{nat.ip}.src = {nat.external.address}; {OUTPUT}"
+    elif subnets := _private_subnets(db, nat):
+        priority = INVALID_OF_SUBNET
+        match = f"tcp && {nat.ip}.src == {{{', '.join(subnets)}}}"
+        actions = DROP
+    else:
+        return
+    match += f"{_outbound(nat, distributed_too=True)} && ct.inv"
     if nat.exempted:
         exempted = f"{match} && {nat.ip}.dst == ${nat.exempted}"
-        yield Flow(Stage.LR_OUT_DELIVERY, UNTRANSLATED + 1, exempted, OUTPUT, hint=nat.uuid)
+        yield Flow(Stage.LR_OUT_DELIVERY, priority + 1, exempted, OUTPUT, hint=nat.uuid)
     match += _allowed_ips(nat, "dst") + _condition(nat)
-    yield Flow(Stage.LR_OUT_DELIVERY, UNTRANSLATED, match, DROP, hint=nat.uuid)
+    yield Flow(Stage.LR_OUT_DELIVERY, priority, match, actions, hint=nat.uuid)
+
+
+def _private_subnets(db: Engine, nat: Nat) -> list[str]:
+    """The subnet of an SNAT rule. One such as 0.0.0.0/0 also contains public addresses, which packets may leave with.
+
+    For such a rule, these are the router's inner networks.
+    """
+    if not in_network(nat.external.address, nat.internal):
+        return [nat.internal.cidr]
+    networks = inner_networks(db, nat.router)
+    return sorted({network.cidr for network in networks if in_network(network.address, nat.internal)})
 
 
 def gateway_port_conntrack(db: Engine, nat: Nat) -> Iterator[Flow]:
@@ -223,7 +247,7 @@ def gateway_port_conntrack(db: Engine, nat: Nat) -> Iterator[Flow]:
 
     zone = "snat" if nat.kind == "snat" else "dnat"
     offset = 0 if nat.kind == "snat" else 5
-    outwards = f"ip && {_from_inside(nat)}" + _allowed_ips(nat, "dst") + _condition(nat)
+    outwards = _from_inside(nat) + _allowed_ips(nat, "dst") + _condition(nat)
     yield Flow(Stage.LR_OUT_POST_UNDNAT, 70 + offset, outwards + NOT_A_REPLY, f"ct_next({zone});")
 
     inwards = f"ip && {nat.ip}.dst == {_logical_ip(nat)} && inport == {nat.port.json} && {resident(nat.resident_port)}"

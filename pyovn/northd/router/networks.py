@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from pyovn.northd.addresses import Network, number_of
 from pyovn.northd.topology import RouterPort, router_port
-from pyovn.query import Engine, index
-from pyovn.schemas.nb import LogicalRouterPort
+from pyovn.query import Engine, index, query
+from pyovn.schemas.nb import LogicalRouter, LogicalRouterPort
 
 EVERY_ROUTER = ""
 """The value for `router` that selects the ports of all routers."""
@@ -63,3 +63,11 @@ def ports_towards(db: Engine, router: str, address: str) -> list[RouterPort]:
     for length in _LENGTHS(db, (router, ipv6)):
         names_and_refs.update(_PORTS(db, _key(router, address, ipv6, length)))
     return [port for _, ref in sorted(names_and_refs) if (port := router_port(db, ref)) is not None]
+
+
+@query
+def inner_networks(db: Engine, router: str) -> tuple[Network, ...]:
+    """The networks of a router's ports, without those of its gateway ports."""
+    row = db.get(LogicalRouter, router)
+    ports = filter(None, (router_port(db, ref) for ref in row.ports)) if row else ()
+    return tuple(network for port in ports if not port.redirect for network in port.ipv4 + port.given_ipv6)

@@ -206,9 +206,6 @@ def closed_port(question: Question, leg: Leg, last: TraceStep) -> Fault:
         return cause
     if port and is_entering and PortOptions.chassis_redirect_port in port.options:
         return next(gateway_faults(question, port), None) or distant_gateway(question, port)
-    if port and "ct.inv" in last.match:
-        fact = f"{place(last.datapath)} has not seen the request of this reply on its gateway chassis"
-        return Fault(f"{fact}, and lets no packet out through the port {port.name} without SNAT")
     direction = "in" if is_entering else "out"
     return Fault(f"{place(last.datapath)} lets no packets {direction} through the port {port and port.name}")
 
