@@ -79,9 +79,11 @@ def _find_hung_daemons(node: Node) -> None:
     The outcomes do not matter here: `LocalSystem` remembers which peers are silent, and does not wait for them again.
     """
     requests = node.first_requests()
-    with ThreadPoolExecutor(len(requests)) as threads:
-        for request in requests:
-            threads.submit(request)
+    # A `with` block would still wait for the threads after Ctrl-C.
+    threads = ThreadPoolExecutor(len(requests))
+    for request in requests:
+        threads.submit(request)
+    threads.shutdown()
 
 
 def _collect_in_fork(loop: Loop, scraper: Scraper, watch: TrafficWatch | None) -> Later:
