@@ -145,6 +145,18 @@ def test_the_queries_that_a_change_runs_do_not_grow_with_the_network(change: str
     assert grown(lambda pair: cost_of(pair, CHANGES[change])) == {}
 
 
+def test_new_nat_rule_beside_snat_for_all_sources_does_not_read_the_ports_of_its_router() -> None:
+    def add_rule(name: str, **columns: str) -> list[Operation]:
+        rule = Insert(nb.NAT, {"type": "snat", "gateway_port": "lrp-0", **columns}, uuid=name)
+        return [rule, Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("nat", "insert", (name,))])]
+
+    pair = network(SMALL)
+    first = add_rule("all", external_ip="172.17.9.1", logical_ip="0.0.0.0/0")
+    second = add_rule("one", external_ip="172.17.9.2", logical_ip="10.0.0.9")
+    costs = [cost(pair, pair.nb, partial(pair.commit_nb, *change, now=2.0))[0] for change in (first, second)]
+    assert [each.runs["router.networks.inner_networks"] for each in costs] == [1, 0]
+
+
 NEWS: dict[str, Callable[[Pair], list[Operation]]] = {
     "port claimed": lambda pair: update(sb.PortBinding, binding_of(pair, "vm-0").uuid, chassis="hv1"),
     "port released": lambda pair: update(sb.PortBinding, binding_of(pair, "vm-0").uuid, chassis=None, up=False),

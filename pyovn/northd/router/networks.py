@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pyovn.northd.addresses import Network, number_of
 from pyovn.northd.topology import RouterPort, router_port
-from pyovn.query import Engine, index, query
+from pyovn.query import Engine, index, projection, query
 from pyovn.schemas.nb import LogicalRouter, LogicalRouterPort
 
 EVERY_ROUTER = ""
@@ -65,9 +65,14 @@ def ports_towards(db: Engine, router: str, address: str) -> list[RouterPort]:
     return [port for _, ref in sorted(names_and_refs) if (port := router_port(db, ref)) is not None]
 
 
+@projection
+def _ports_of(db: Engine, router: str) -> tuple[str, ...]:
+    row = db.get(LogicalRouter, router)
+    return row.ports if row else ()
+
+
 @query
 def inner_networks(db: Engine, router: str) -> tuple[Network, ...]:
     """The networks of a router's ports, without those of its gateway ports."""
-    row = db.get(LogicalRouter, router)
-    ports = filter(None, (router_port(db, ref) for ref in row.ports)) if row else ()
+    ports = filter(None, (router_port(db, ref) for ref in _ports_of(db, router)))
     return tuple(network for port in ports if not port.redirect for network in port.ipv4 + port.given_ipv6)
