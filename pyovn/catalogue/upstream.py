@@ -51,10 +51,10 @@ class Difference(Enum):
     INVALID_WITHOUT_NAT = (
         NORTHD,
         "lets a packet that conntrack finds invalid leave a gateway port with its private address",
-        ("lr_out_delivery", 120),
-        ("lr_out_delivery", 121),
-        ("lr_out_delivery", 122),
-        ("lr_out_delivery", 123),
+        ("lr_out_egr_loop", 50),
+        ("lr_out_egr_loop", 51),
+        ("lr_out_egr_loop", 52),
+        ("lr_out_egr_loop", 53),
     )
     LOCALNET_STATE = (
         NORTHD,

@@ -105,7 +105,7 @@ class Stage(Enum):
     LR_OUT_POST_UNDNAT = "Commits new connections that were not translated."
     LR_OUT_SNAT = "Translates sources for SNAT rules."
     LR_OUT_POST_SNAT = "Commits connections from outside in the SNAT zone."
-    LR_OUT_EGR_LOOP = "Returns packets between two translated addresses of the router to its ingress pipeline."
+    LR_OUT_EGR_LOOP = "Returns packets for NAT addresses to the router's ingress pipeline, and handles invalid packets."
     LR_OUT_DELIVERY = "Sends the packet out of its port."
 
     __hash__ = object.__hash__

@@ -70,9 +70,23 @@ def test_icmp_error_of_a_forwarding_vm_leaves_with_the_floating_ip():
     assert "From 172.16.0.20 " in net.sh("outside", f"{PING} -t 2 10.0.50.2").out
 
 
-def test_load_balancer_without_backends_refuses_connections_with_snat_for_all_sources():
-    net = network_with(SNAT_ALL, "--reject lb-add empty 172.16.0.20:80 '' -- lr-lb-add r1 empty")
-    assert "refused" in net.sh("outside", f"{CONNECT} -v 172.16.0.20 80").err
+def test_invalid_packet_does_not_leave_through_a_disabled_port():
+    net = network_with(FLOATING_IP)
+    net.must("outside", f"{PING} 10.0.1.2")
+    net.cable("vm1", "delay=1000ms")
+    with net.capture("outside", "icmp4.type == 0") as replies:
+        net.sh("outside", "ping -c 1 -W 0.2 10.0.1.2")
+        net.nbctl("--wait=hv", "lrp-set-enabled", "r1-outside", "disabled")
+        net.must("gw", "ovs-appctl dpctl/flush-conntrack")
+        net.wait(3)
+    assert len(replies) == 0
+
+
+@pytest.mark.parametrize("rules", [(), (SNAT_ALL,)])
+@pytest.mark.parametrize("vip", ["172.16.0.20", "10.0.1.99"])
+def test_load_balancer_without_backends_refuses_connections(vip, rules):
+    net = network_with(*rules, f"--reject lb-add empty {vip}:80 '' -- lr-lb-add r1 empty")
+    assert "refused" in net.sh("outside", f"{CONNECT} -v {vip} 80").err
 
 
 @pytest.mark.parametrize("address", ["172.16.0.10", "10.0.1.1", "10.0.1.2"])

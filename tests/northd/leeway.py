@@ -223,10 +223,10 @@ OUR_FLOWS = {
     ("lr_in_arp_resolve", BEFORE_NAT): "the same",
     ("ls_in_arp_rsp", 31): "only the gateway chassis answers a physical network for an arp_proxy",
     ("lr_out_undnat", 119): "fragmented replies of a UDP backend",
-    ("lr_out_delivery", 120): "invalid packets must not leave without SNAT",
-    ("lr_out_delivery", 121): "unless their destination is exempted",
-    ("lr_out_delivery", 122): "invalid packets must not leave without their floating IP",
-    ("lr_out_delivery", 123): "unless their destination is exempted",
+    ("lr_out_egr_loop", 50): "invalid packets must not leave without SNAT",
+    ("lr_out_egr_loop", 51): "unless their destination is exempted, or they reject a connection to a VIP",
+    ("lr_out_egr_loop", 52): "invalid packets must not leave without their floating IP",
+    ("lr_out_egr_loop", 53): "unless their destination is exempted",
     ("ls_out_pre_acl", 111): "the ACLs of a localnet port must not see the conntrack state of the sender's zone",
 }
 """The flows that only pyovn generates, by (stage, priority), with the reason."""

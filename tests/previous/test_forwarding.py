@@ -41,9 +41,9 @@ ANNOUNCED_FLOWS = {
     "26.3.12": re.compile(
         r"priority=109,.*(dl_src|dl_dst)=.* actions=drop|priority=109,.*ls_in_l2_lkup|ls_in_l2_lkup.*priority=109,"
         r"|dl_type=0x88b[56] "
-        r"|priority=120,ct_state=\+inv\+trk,.* actions=drop|actions=drop;.*lr_out_delivery.* && ct\.inv"
-        r"|priority=122,ct_state=\+inv\+trk,.* actions=(mod_nw_src:|set_field:[^,]+->(ip|ipv6)_src,)"
-        r"|actions=ip[46]\.src = \S+; output;.*lr_out_delivery.* && ct\.inv"
+        r"|priority=50,ct_state=\+inv\+trk,.* actions=drop|actions=drop;.*lr_out_egr_loop.* && ct\.inv"
+        r"|priority=52,ct_state=\+inv\+trk,.* actions=(mod_nw_src:|set_field:[^,]+->(ip|ipv6)_src,)"
+        r"|actions=ip[46]\.src = \S+; next;.*lr_out_egr_loop.* && ct\.inv"
     ),
 }
 """For a previous release, the flows that the next one adds: the drop of the health checks' MAC address, the frames

@@ -11,6 +11,7 @@ from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import HAS_BACKEND, TRACKED_PORT, TRACKED_PROTOCOL
 from pyovn.northd.router.gateway import resident
 from pyovn.northd.router.nat import Nat
+from pyovn.northd.router.nat_flows import INVALID_OF_SUBNET
 from pyovn.northd.router.stateless_balancing import from_backends, select_action, without_conntrack
 from pyovn.northd.topology import Router
 from pyovn.northd.vip_actions import (
@@ -132,6 +133,8 @@ def _backend_flows(db: Engine, lb: Balancer, vip: Vip, traits: OnRouters) -> Ite
         # may happen on any chassis.
         residency = "" if is_distributed or only_rejects else f" && {resident(redirect)}"
         yield Flow(DNAT, priority, _new_connection_match(lb, vip) + residency, actions, hint=lb.uuid, meter=meter)
+        if decision.rejects and lb.protocol == "tcp":
+            yield _reset_flow(lb, vip, port)
         if not vip.backends:
             continue
 
@@ -140,6 +143,12 @@ def _backend_flows(db: Engine, lb: Balancer, vip: Vip, traits: OnRouters) -> Ite
         yield from _reply_flows(lb, vip, port, redirect, reply_actions)
         if lb.protocol == "udp" and vip.seen.port and not snat_mode and not is_distributed:
             yield _reply_fragments(lb, vip, port, redirect, undnat)
+
+
+def _reset_flow(lb: Balancer, vip: Vip, port: str) -> Flow:
+    """Let the reset of a rejected connection leave, although conntrack finds it invalid. It comes from the VIP."""
+    match = f"tcp && {vip.ip}.src == {vip.seen.address} && outport == {quoted(port)}"
+    return Flow(Stage.LR_OUT_EGR_LOOP, INVALID_OF_SUBNET + 1, match, NEXT, hint=lb.uuid)
 
 
 def _reply_flows(lb: Balancer, vip: Vip, port: str, redirect: str, actions: str) -> Iterator[Flow]:

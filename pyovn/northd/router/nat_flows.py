@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pyovn.northd.chassis_features import INNER_SOURCE, announced_by_all
 from pyovn.northd.copp import controller_meter
-from pyovn.northd.flow import DROP, NEXT, OUTPUT, Flow
+from pyovn.northd.flow import DROP, NEXT, Flow
 from pyovn.northd.global_options import is_on
 from pyovn.northd.load_balancers import has_vips
 from pyovn.northd.pipeline import Stage
@@ -16,7 +16,7 @@ from pyovn.northd.router.force_snat import forced_addresses
 from pyovn.northd.router.gateway import resident
 from pyovn.northd.router.nat import Nat, translates
 from pyovn.northd.router.networks import in_network, inner_networks
-from pyovn.northd.topology import Router, gateway_chassis, has_gateway_port, router
+from pyovn.northd.topology import Router, RouterPort, gateway_chassis, has_gateway_port, router
 from pyovn.query import Engine
 from pyovn.schemas.nb import LogicalSwitchPort
 from pyovn.schemas.nb_settings import GlobalOptions, RouterOptions
@@ -27,9 +27,9 @@ CONDITIONAL = 300
 USE_SNAT_ZONE = "flags.use_snat_zone"
 AT_GATEWAY_PORT = 128
 """The priority offset that puts rules at a distributed gateway port before those of a gateway router."""
-INVALID_OF_SUBNET = 120
-INVALID_OF_FLOATING_IP = 122
-"""The priorities of the flows for invalid packets. A rule's exempted addresses have the next higher one."""
+INVALID_OF_SUBNET = 50
+INVALID_OF_FLOATING_IP = 52
+"""The priorities for invalid packets, below those of `hairpin`. The exceptions to each have the next higher one."""
 
 
 def gateway_router_conntrack(db: Engine, router: Router) -> Iterator[Flow]:
@@ -47,11 +47,11 @@ def uses_common_zone(db: Engine, nat: Nat) -> bool:
     return nat.port is not None and is_on(db, GlobalOptions.use_common_zone)
 
 
-def _has_own_conntrack(db: Engine, nat: Nat) -> bool:
-    """Whether a rule translates sources at a gateway port, in a conntrack zone that its flows can name."""
+def _port_with_own_conntrack(db: Engine, nat: Nat) -> RouterPort | None:
+    """The rule's gateway port, if the rule translates sources there in a conntrack zone that its flows can name."""
     if nat.port is None or nat.stateless or not nat.translates_sources:
-        return False
-    return not uses_common_zone(db, nat) and names_zones(db)
+        return None
+    return nat.port if not uses_common_zone(db, nat) and names_zones(db) else None
 
 
 def _inbound(nat: Nat) -> str:
@@ -203,12 +203,12 @@ def invalid_packets(db: Engine, nat: Nat) -> Iterator[Flow]:
 
     Distributed NAT is left out. It does not commit the requests to a private address, so all their replies are invalid.
     """
-    if nat.mac or not _has_own_conntrack(db, nat) or not is_on(db, GlobalOptions.use_ct_inv_match):
+    if nat.mac or not _port_with_own_conntrack(db, nat) or not is_on(db, GlobalOptions.use_ct_inv_match):
         return
     if nat.kind != "snat":
         priority = INVALID_OF_FLOATING_IP
         match = f"ip && {nat.ip}.src == {nat.internal.address}"
-        actions = f"{nat.ip}.src = {nat.external.address}; {OUTPUT}"
+        actions = f"{nat.ip}.src = {nat.external.address}; {NEXT}"
     elif subnets := _private_subnets(db, nat):
         priority = INVALID_OF_SUBNET
         match = f"tcp && {nat.ip}.src == {{{', '.join(subnets)}}}"
@@ -218,9 +218,9 @@ def invalid_packets(db: Engine, nat: Nat) -> Iterator[Flow]:
     match += f"{_outbound(nat, distributed_too=True)} && ct.inv"
     if nat.exempted:
         exempted = f"{match} && {nat.ip}.dst == ${nat.exempted}"
-        yield Flow(Stage.LR_OUT_DELIVERY, priority + 1, exempted, OUTPUT, hint=nat.uuid)
+        yield Flow(Stage.LR_OUT_EGR_LOOP, priority + 1, exempted, NEXT, hint=nat.uuid)
     match += _allowed_ips(nat, "dst") + _condition(nat)
-    yield Flow(Stage.LR_OUT_DELIVERY, priority, match, actions, hint=nat.uuid)
+    yield Flow(Stage.LR_OUT_EGR_LOOP, priority, match, actions, hint=nat.uuid)
 
 
 def _private_subnets(db: Engine, nat: Nat) -> list[str]:
@@ -239,7 +239,8 @@ def gateway_port_conntrack(db: Engine, nat: Nat) -> Iterator[Flow]:
 
     SNAT must not translate replies in connections that began outside, so conntrack has to know these connections too.
     """
-    if nat.port is None or not _has_own_conntrack(db, nat):
+    port = _port_with_own_conntrack(db, nat)
+    if port is None:
         return
     config = router(db, nat.router)
     if config is None or RouterOptions.ct_commit_all(config.options):
@@ -250,7 +251,7 @@ def gateway_port_conntrack(db: Engine, nat: Nat) -> Iterator[Flow]:
     outwards = _from_inside(nat) + _allowed_ips(nat, "dst") + _condition(nat)
     yield Flow(Stage.LR_OUT_POST_UNDNAT, 70 + offset, outwards + NOT_A_REPLY, f"ct_next({zone});")
 
-    inwards = f"ip && {nat.ip}.dst == {_logical_ip(nat)} && inport == {nat.port.json} && {resident(nat.resident_port)}"
+    inwards = f"ip && {nat.ip}.dst == {_logical_ip(nat)} && inport == {port.json} && {resident(nat.resident_port)}"
     if nat.exempted:
         priority = CONDITIONAL + nat.priority if nat.match else 100
         match = f"{inwards} && {nat.ip}.src == ${nat.exempted}"

@@ -50,7 +50,7 @@ DROPS: dict[Stage | None, Drop] = {
     **dict.fromkeys((Stage.LS_IN_LB, Stage.LR_IN_DNAT), Drop.NO_BACKEND),
     Stage.LS_IN_L2_LKUP: Drop.DISABLED_PORT,
     Stage.LS_IN_L2_UNKNOWN: Drop.UNKNOWN_ADDRESS,
-    **dict.fromkeys((Stage.LR_IN_ADMISSION, Stage.LR_OUT_DELIVERY), Drop.ROUTER_PORT),
+    **dict.fromkeys((Stage.LR_IN_ADMISSION, Stage.LR_OUT_EGR_LOOP, Stage.LR_OUT_DELIVERY), Drop.ROUTER_PORT),
     **dict.fromkeys((Stage.LR_IN_IP_INPUT, Stage.LR_IN_ARP_RESOLVE), Drop.ROUTER_ADDRESS),
     **dict.fromkeys(ROUTING, Drop.ROUTE),
     Stage.LR_IN_POLICY: Drop.POLICY,
