@@ -67,25 +67,57 @@ def test_neighbor_that_only_receives_is_probed():
     assert asked and all(frame[:6] == physical_mac("out", "eth0").to_bytes(6, "big") for frame in asked)
 
 
-ONLY_THE_GATEWAY_ASKS = pytest.mark.xfail(
-    strict=True, reason="As in OVN, only the VM's host counts the packets, and only the gateway may ask the neighbor."
-)
+NEXT_HOPS = {"198.51.100.1": "192.0.2.1", "2001:db8:ffff::1": "2001:db8::1"}
+"""The next hop towards each of two distant addresses."""
 
 
-@pytest.mark.parametrize("host", ["node1", pytest.param("node2", marks=ONLY_THE_GATEWAY_ASKS)])
-def test_mac_binding_of_a_next_hop_stays_while_a_vm_uses_it(host):
+def network_with_a_gateway(host):
+    """A VM on `host`, and its router's gateway on node1."""
     net = simulated(read("hosts = 2"))
     net.switch("web", "10.0.0.0/24")
-    vm = net.vm("vm1", "web", host=host)
+    net.vm("vm1", "web", host=host, address="10.0.0.2")
     net.router("r1", "web", outside="192.0.2.10/24", gateway="node1")
-    net.must("outside", "ip address add 198.51.100.1/32 dev eth0")
-    net.nbctl("--wait=hv", "set", "Logical_Router", "r1", f"options:mac_binding_age_threshold={AGE_S}")
+    for command in (
+        f"set Logical_Router r1 options:mac_binding_age_threshold={AGE_S}",
+        "add Logical_Router_Port r1-web networks '\"fd00::1/64\"'",
+        "add Logical_Router_Port r1-outside networks '\"2001:db8::10/64\"'",
+        "lr-route-add r1 ::/0 2001:db8::1",
+        "--wait=hv lr-nat-add r1 snat 2001:db8::10 fd00::/64",
+    ):
+        net.must("node1", f"ovn-nbctl {command}")
+    net.must("vm1", "ip address add fd00::2/64 dev vm1 nodad; ip -6 route add default via fd00::1")
+    for address in ("198.51.100.1/32", "2001:db8:ffff::1/128 nodad", "2001:db8::1/64 nodad"):
+        net.must("outside", f"ip address add {address} dev eth0")
+    # The next hop's own requests for the router's address would refresh its MAC binding.
+    mac = net.nbctl("get", "Logical_Router_Port", "r1-outside", "mac")
+    net.must("outside", f"ip -6 neigh replace 2001:db8::10 lladdr {mac} dev eth0 nud permanent")
+    return net
+
+
+def binding_of(net, address):
+    return net.must("node1", f"ovn-sbctl --bare --columns=_uuid find MAC_Binding 'ip=\"{address}\"'")
+
+
+@pytest.mark.parametrize("address", NEXT_HOPS)
+@pytest.mark.parametrize("host", ["node1", "node2"])
+def test_mac_binding_of_a_next_hop_stays_while_a_vm_uses_it(host, address):
+    net = network_with_a_gateway(host)
     rows = set()
     for _ in range(20):
-        assert vm.ping("198.51.100.1")
-        rows.add(net.must("node1", "ovn-sbctl --bare --columns=_uuid find MAC_Binding ip=192.0.2.1"))
+        assert net.vms["vm1"].ping(address)
+        rows.add(binding_of(net, NEXT_HOPS[address]))
         net.wait(AGE_S / 4)
-    assert len(rows) == 1
+    assert len(rows) == 1 and "" not in rows
+
+
+def test_mac_binding_of_a_silent_next_hop_expires_although_another_host_sends_to_it():
+    net = network_with_a_gateway("node2")
+    assert net.vms["vm1"].ping("2001:db8:ffff::1")
+    net.must("outside", "ip address del 2001:db8::1/64 dev eth0")
+    for _ in range(12):
+        net.vms["vm1"].ping("2001:db8:ffff::1")
+        net.wait(AGE_S / 4)
+    assert binding_of(net, "2001:db8::1") == ""
 
 
 @pytest.mark.essential

@@ -1,7 +1,8 @@
 """Keeps learned MAC bindings and FDB entries from expiring while OpenFlow counters show that they are in use.
 
 ovn-northd deletes rows whose time stamp is older than `mac_binding_age_threshold` or `fdb_age_threshold`. A neighbor
-that only receives packets gets an ARP or ND request, and its reply counts as use.
+that only receives packets gets an ARP or ND request, and its reply counts as use. The packets to a gateway port's
+neighbor are counted on the senders' hosts, so those ask through the gateway chassis, which hears the reply.
 """
 
 from __future__ import annotations
@@ -124,9 +125,10 @@ class Refresher:
         """Record which rows the flow statistics show to be in use."""
         for flow in flows:
             for ageing in AGEING(self._db, (flow.table, flow.cookie)):
+                is_recent = flow.idle_s is not None and flow.idle_s < ageing.age_s
                 # Treat a new flow to a neighbor as used even without packets, so that the neighbor is probed: after a
                 # restart, the counters start at 0.
-                if (flow.packets or flow.table == SENT_TO) and flow.idle_s is not None and flow.idle_s < ageing.age_s:
+                if is_recent and (flow.packets or (flow.table == SENT_TO and _hears(self._db, ageing.row))):
                     self._used[flow.table, ageing] = None
 
     def operations(self, wall_ms: int) -> Iterator[Operation]:
@@ -145,6 +147,19 @@ class Refresher:
                 )
 
 
+def _distant_gateway(db: Engine, port: sb.PortBinding) -> sb.PortBinding | None:
+    """The row by which a router port's packets go to its gateway chassis; None if they leave from this chassis."""
+    gateway = gateway_of(db, port)
+    return None if gateway is None or is_here(db, gateway) else db.get(sb.PortBinding, gateway)
+
+
+def _hears(db: Engine, binding: str) -> bool:
+    """Whether the replies of a MAC binding's neighbor come to this chassis."""
+    row = db.get(sb.MACBinding, binding)
+    port = db.get(sb.PortBinding, port_ref(db, row.logical_port) or "") if row else None
+    return port is not None and _distant_gateway(db, port) is None
+
+
 def question(db: Engine, row: sb.MACBinding, *, unicast: bool) -> Iterator[PacketOut]:
     """An ARP or ND request for a neighbor from the router port."""
     port = db.get(sb.PortBinding, port_ref(db, row.logical_port) or "")
@@ -152,11 +167,14 @@ def question(db: Engine, row: sb.MACBinding, *, unicast: bool) -> Iterator[Packe
     address = ip_number(row.ip)
     if port is None or key is None or address is None:
         return
-    gateway = gateway_of(db, port)
     own = own_address(port, address)
-    if own is None or (gateway is not None and not is_here(db, gateway)):
+    if own is None:
         return
-    actions = (put("metadata", key), put(INPORT, 0), put(OUTPORT, port.tunnel_key), resubmit(OFTable.LOCAL_OUTPUT))
+    if gateway := _distant_gateway(db, port):
+        output = (put(OUTPORT, gateway.tunnel_key), resubmit(OFTable.REMOTE_OUTPUT))
+    else:
+        output = (put(OUTPORT, port.tunnel_key), resubmit(OFTable.LOCAL_OUTPUT))
+    actions = (put("metadata", key), put(INPORT, 0), *output)
     log.debug(
         "Sending ARP/ND request for active MAC binding (port: %s, ip: %s, mac: %s)", row.logical_port, row.ip, row.mac
     )
