@@ -7,7 +7,8 @@ import pytest
 from pyovn.controller.pinctrl.frame import parse_ip
 from pyovn.controller.pinctrl.mac_cache import HEARD, SENT_TO, SHARE, STATIONS, Refresher, own_address
 from pyovn.controller.pinctrl.neighbors import solicited_target
-from pyovn.controller.rule import cookie_of
+from pyovn.controller.rule import cookie_of, put, resubmit
+from pyovn.controller.tables import OUTPORT, OFTable
 from pyovn.openflow.match import ANY
 from pyovn.openflow.message import FlowStats, FlowStatsRequest, PacketOut
 from pyovn.ovsdb.operation import Update, by_uuid
@@ -121,6 +122,21 @@ def test_silent_neighbor_is_probed_by_unicast_and_then_by_broadcast(packets):
         timestamp=2000,
     )
     assert request() == unicast
+
+
+@pytest.mark.parametrize(("packets", "is_probed"), [(0, False), (5, True)])
+def test_neighbor_of_another_gateway_chassis_is_probed_through_it_if_this_host_sends_to_it(packets, is_probed):
+    db = network()
+    mac = ("02:00:00:00:00:02 192.0.2.10/24",)
+    options = {"chassis-redirect-port": "cr-out"}
+    feed(db, sb.PortBinding, "out", logical_port="out", type="patch", datapath=ROUTER, mac=mac, options=options)
+    feed(db, sb.PortBinding, "cr", logical_port="cr-out", type="chassisredirect", datapath=ROUTER, tunnel_key=9)
+    feed(db, sb.MACBinding, NEIGHBOR, logical_port="out", ip="192.0.2.1", mac="02:00:00:00:00:09", datapath=ROUTER)
+    refresher = Refresher(db)
+    refresher.receive([seen(SENT_TO, NEIGHBOR, packets=packets)])
+    assert not list(refresher.operations(4 * LATER))
+    outputs = [question.actions[-2:] for question in refresher.tick(0.0)]
+    assert outputs == ([(put(OUTPORT, 9), resubmit(OFTable.REMOTE_OUTPUT))] if is_probed else [])
 
 
 def test_ipv6_neighbor_is_probed_by_unicast():
